@@ -131,7 +131,8 @@ impl Desired {
         self.rendered.repaired.as_ref().unwrap_or(self.stated())
     }
 
-    /// Like [`body`](Self::body), but without the values that a repair has taken from the stored object.
+    /// Like [`body`](Self::body), but without the values that a repair has taken from the stored object. It is the
+    /// current rendering, so its inherited keys may differ from those that the reconciler has stated.
     pub(super) fn stated(&self) -> &Value {
         &self.rendered.bodies.update
     }
@@ -159,7 +160,6 @@ impl Desired {
         self.policy.lifetime != Lifetime::OutlivesParent
     }
 
-    /// True if the child is never pruned.
     pub(super) fn is_kept(&self) -> bool {
         self.policy.lifetime != Lifetime::Pruned
     }

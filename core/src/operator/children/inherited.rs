@@ -33,21 +33,30 @@ pub(super) struct InheritedKey {
     pub(super) name: String,
 }
 
+/// Which inherited keys follow the stored child. The others are as stated.
+#[derive(Clone, Copy)]
+pub(super) enum Following {
+    All,
+    Harmful,
+    /// All but the harmless keys in the child's own metadata.
+    HarmfulOrNested,
+}
+
 impl Inherited {
-    /// The child, in which the keys that `select` chooses are as `live` has them, unless they cannot be left out.
+    /// The child, with the `following` keys as `live` has them. A key that the child cannot do without stays as stated.
     /// `selector` is that of the child's informer.
-    pub(super) fn matched_to(
-        &self,
-        live: &Value,
-        select: fn(&InheritedKey) -> bool,
-        selector: Option<&LabelSelector>,
-    ) -> Value {
+    pub(super) fn matched_to(&self, live: &Value, following: Following, selector: Option<&LabelSelector>) -> Value {
         let mut object = self.object.clone();
         // The marker shows that all keys were applied, even if a cache or a webhook has dropped some.
         if content_hash(live) == Some(self.content_hash) {
             return object;
         }
-        for key in self.keys.iter().filter(|key| select(key) && key.may_be_left_out(&self.object, selector)) {
+        let follows_live = |key: &InheritedKey| match following {
+            Following::All => true,
+            Following::Harmful => !key.is_harmless(),
+            Following::HarmfulOrNested => !key.is_harmless() || !key.is_on_child(),
+        };
+        for key in self.keys.iter().filter(|key| follows_live(key) && key.may_be_left_out(&self.object, selector)) {
             key.match_stored(&mut object, live);
         }
         object
@@ -100,12 +109,15 @@ impl InheritedKey {
         if self.is_on_child() && (is_selected || self.name == ROLLOUT_ANNOTATION) {
             return false;
         }
-        match self.map.strip_suffix("/metadata/labels") {
-            // Any other child may select by the labels of a Pod, and so by those of a Pod template.
-            Some("") => type_of(child).kind() != "Pod",
-            Some(template) => template.ends_with("/jobTemplate") || template.contains("/volumeClaimTemplate"),
+        if self.map == "/metadata/labels" {
+            // Any other child may select by the labels of a Pod.
+            type_of(child).kind() != "Pod"
+        } else if let Some(template) = self.map.strip_suffix("/metadata/labels") {
+            // Any other template may be that of a Pod.
+            template.ends_with("/jobTemplate") || template.contains("/volumeClaimTemplate")
+        } else {
             // `/spec/podAnnotations` can lose a key, but `/spec/selector/matchLabels` and `/data` cannot.
-            None => self.map.ends_with("/annotations") || self.map.ends_with("Annotations"),
+            self.map.ends_with("/annotations") || self.map.ends_with("Annotations")
         }
     }
 

@@ -49,7 +49,7 @@ pub fn is_child_of(object: &impl Meta, manager: &str) -> bool {
     object.annotation(ANNOTATION).and_then(Marker::parse).is_none_or(|marker| marker.manager == manager)
 }
 
-/// True if an object has the marker of a child that does not outlive its parent. `None` matches any field manager.
+/// True if an object has the marker of a child that may be pruned. `None` matches any field manager.
 pub fn is_prunable_child_of(object: &impl Meta, manager: Option<&str>) -> bool {
     let marker = object.annotation(ANNOTATION).and_then(Marker::parse);
     marker.is_some_and(|marker| !marker.keep && manager.is_none_or(|manager| marker.manager == manager))

@@ -21,7 +21,7 @@
 
 use super::bodies::Bodies;
 use super::desired::Desired;
-use super::inherited::InheritedKey;
+use super::inherited::Following;
 use super::marker::{ANNOTATION, content_hash};
 use super::parent::Parent;
 use super::tracking::add_stored_claim_labels;
@@ -78,7 +78,7 @@ impl Desired {
     pub(super) fn render_for(&mut self, parent: &Parent, baseline: Baseline<'_>) {
         match baseline {
             // Null has no keys, so matching it leaves the harmful ones out.
-            Baseline::New => self.match_keys(parent, &Value::Null, |key| !key.is_harmless()),
+            Baseline::New => self.match_keys(parent, &Value::Null, Following::Harmful),
             Baseline::Stored(live) => self.render_for_stored(parent, live),
             // Without the old `metadata`, the child's own labels and annotations are as in a new child.
             Baseline::Replaces(deleted) => self.render_for_stored(parent, &json!({"spec": deleted["spec"]})),
@@ -92,9 +92,17 @@ impl Desired {
 
     /// The body without any inherited key that can be left out. `None` if that is the current one.
     pub(super) fn without_inherited_keys(&self, parent: &Parent) -> Option<Value> {
-        Some(self.with_matched_keys(parent, &Value::Null, |_| true)?.bodies.update)
+        Some(self.with_matched_keys(parent, &Value::Null, Following::All)?.bodies.update)
     }
 
+    /// Chooses the first of these renderings that `live` was applied with, or else the last:
+    ///
+    /// 1. The current one, from an earlier baseline of this call.
+    /// 2. One with all inherited keys as stored, unless the child is a Service.
+    /// 3. One with the harmless keys in the child's own metadata as stated, and the others as stored.
+    /// 4. The same, with the labels that only the stored claim templates have.
+    ///
+    /// A create-only child always keeps the current one.
     fn render_for_stored(&mut self, parent: &Parent, live: &Value) {
         if self.is_create_only() || self.rendered.was_applied_to(live) {
             return;
@@ -102,29 +110,28 @@ impl Desired {
         // A child that differs only in inherited keys is not written, because a Pod template may have its labels or its
         // `resourceVersion`. A Service gets a harmless label at once, because monitors select by it.
         if !type_of(self.body()).is("v1", "Service") {
-            let as_stored = self.with_matched_keys(parent, live, |_| true);
+            let as_stored = self.with_matched_keys(parent, live, Following::All);
             if let Some(as_stored) = as_stored.filter(|rendered| rendered.was_applied_to(live)) {
                 self.rendered = as_stored;
                 return;
             }
         }
-        // The harmless keys in the child's own metadata are as stated. All others are as stored.
-        self.match_keys(parent, live, |key| !(key.is_harmless() && key.is_on_child()));
+        self.match_keys(parent, live, Following::HarmfulOrNested);
         if !self.rendered.was_applied_to(live) {
             self.add_claim_labels(parent, live);
         }
     }
 
-    /// Renders the inherited keys that `select` chooses as `live` has them, and the others as stated.
-    fn match_keys(&mut self, parent: &Parent, live: &Value, select: fn(&InheritedKey) -> bool) {
-        if let Some(rendered) = self.with_matched_keys(parent, live, select) {
+    /// Renders the `following` inherited keys as `live` has them, and the others as stated.
+    fn match_keys(&mut self, parent: &Parent, live: &Value, following: Following) {
+        if let Some(rendered) = self.with_matched_keys(parent, live, following) {
             self.rendered = rendered;
         }
     }
 
-    /// The result of [`match_keys`](Self::match_keys). `None` if that changes nothing.
-    fn with_matched_keys(&self, parent: &Parent, live: &Value, select: fn(&InheritedKey) -> bool) -> Option<Rendered> {
-        let object = self.inherited.as_ref()?.matched_to(live, select, self.selector.as_ref());
+    /// The result of [`match_keys`](Self::match_keys). `None` if that is the current rendering.
+    fn with_matched_keys(&self, parent: &Parent, live: &Value, following: Following) -> Option<Rendered> {
+        let object = self.inherited.as_ref()?.matched_to(live, following, self.selector.as_ref());
         let matched = Some(hash(&object));
         (matched != self.rendered.matched).then(|| Rendered { matched, ..self.rendering_of(parent, object) })
     }

@@ -87,7 +87,7 @@ impl Facts<'_> {
 
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum ChildStep {
-    /// None is needed.
+    /// The child needs no request.
     Done,
     /// Read the object from the server.
     Read,

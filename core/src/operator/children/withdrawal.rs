@@ -129,12 +129,15 @@ struct Withdrawal<'a> {
 impl<'a> Withdrawal<'a> {
     /// Adds an operation for each map or list, at or below `pointer`, that stays without any contents.
     fn add_emptying(&self, pointer: &str, operations: &mut Vec<Value>) {
-        if !self.withdrawn.owns_any() || self.removes_value() {
+        let is_untouched = !self.withdrawn.owns_any();
+        if is_untouched || self.removes_value() {
             return;
         }
+        // The value stays, but something in it is withdrawn.
         let contents = self.contents();
         let loses_all = !contents.is_empty() && contents.iter().all(|(_, part)| part.removes_value());
-        if loses_all && is_empty(self.stated) {
+        let is_emptied = loses_all && is_empty(self.stated);
+        if is_emptied {
             let empty = if self.live.is_array() { json!([]) } else { json!({}) };
             operations.push(json!({"op": "replace", "path": pointer, "value": empty}));
         }
@@ -143,11 +146,13 @@ impl<'a> Withdrawal<'a> {
         }
     }
 
-    /// True if the apply removes this value: nobody owns it afterwards, and we withdraw it or all of its contents.
     fn removes_value(&self) -> bool {
         let loses_last_owner = self.withdrawn.owns_any() && !self.others.owns_any() && self.stated.is_null();
-        let loses_contents = || self.contents().iter().all(|(_, part)| part.removes_value());
-        loses_last_owner && (self.withdrawn.owns_itself() || loses_contents())
+        if !loses_last_owner {
+            return false;
+        }
+        // If we have only owned parts of it, it goes unless one of its parts stays. A scalar has none that could.
+        self.withdrawn.owns_itself() || self.contents().iter().all(|(_, part)| part.removes_value())
     }
 
     /// Each field or item of the live value, with its segment of a JSON pointer.

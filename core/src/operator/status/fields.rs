@@ -48,6 +48,7 @@ impl<'a> StatusOwnership<'a> {
     }
 
     /// The merge patch that sets the fields `wanted`, and removes the others that we own or that `previous` has.
+    /// Only the keys of `previous` count, so it can be a [`shape`] or a real value. Null has none.
     ///
     /// If the status is `{"a": 1, "b": 1, "c": 1}` and we own `b`, then wanting `{"a": 2}` gives `{"a": 2, "b": null}`.
     pub(super) fn patch(&self, wanted: &Value, previous: &Value) -> Map<String, Value> {
@@ -80,6 +81,7 @@ impl<'a> StatusOwnership<'a> {
     }
 
     /// The merge patch that removes our part of a field that we no longer state. `None` if nothing is removed.
+    /// The caller has found the field in our set or in `previous`, so some part of it is ours.
     fn remove(&self, at: FieldCursor<'_>, previous: &Value) -> Option<Value> {
         if at.live.is_null() {
             return None;
@@ -88,7 +90,8 @@ impl<'a> StatusOwnership<'a> {
         if is_only_ours {
             return Some(Value::Null);
         }
-        // A merge patch removes a list only as a whole. One with items of others stays, unless we have stated it.
+        // A scalar goes, even if others own it too. A list can only go as a whole, so one with items of others stays,
+        // unless we have stated it.
         if !at.live.is_object() {
             let stays = has_foreign_parts(at) && previous.is_null();
             return if stays { None } else { Some(Value::Null) };
@@ -115,7 +118,6 @@ fn is_ours_as_a_whole(at: FieldCursor<'_>) -> bool {
     at.ours.is_leaf() && (!at.others.owns_any() || at.others.is_leaf())
 }
 
-/// True if others own keys or items that we do not.
 fn has_foreign_parts(at: FieldCursor<'_>) -> bool {
     at.others.children().any(|(element, _)| !at.ours.child(element).owns_any())
 }

@@ -27,13 +27,23 @@ use serde_json::{Map, Value, json};
 pub struct StatusWrite {
     pub(super) update: StatusUpdate,
     now: String,
-    /// The [`shape`] of the fields that the controller has stated before, as far as `managedFields` may not show them.
-    /// Those that it no longer states are removed. `None` in the first write of a process, until `next` has guessed it.
-    previous: Option<Value>,
+    previous: PreviousFields,
     /// The cached object has `managedFields`.
     cache_has_entries: bool,
-    /// The status was seen to differ from the update, or ownership has changed since this process last wrote.
-    has_change: bool,
+    /// The server's object has to show that we own all stated fields. Since this process last wrote, the stated names
+    /// have changed or `managedFields` were erased; or [`next`](Self::next) has found something to patch.
+    is_ownership_check_due: bool,
+}
+
+/// The fields that the controller has stated before, as far as `managedFields` may not show them. Those that it no
+/// longer states are removed.
+enum PreviousFields {
+    /// This is the first write of a process, and [`StatusWrite::next`] has yet to guess.
+    NotGuessed,
+    /// Only `managedFields` count.
+    None,
+    /// Their [`shape`], remembered or guessed.
+    Shape(Value),
 }
 
 /// The fields of the last successful update of an object in this process, in case `managedFields` lack them.
@@ -69,12 +79,13 @@ impl StatusWrite {
     pub fn new(update: StatusUpdate, last: Option<&StatedFields>, cached: &Value, now: String) -> Self {
         let previous: Option<Value> = last.and_then(|last| serde_json::from_str(&last.shape).ok());
         let cache_has_entries = !managed_fields(cached).is_empty();
-        let has_change = update.fields.replacement().is_some_and(|fields| {
+        let is_ownership_check_due = update.fields.replacement().is_some_and(|fields| {
             let were_entries_erased = last.is_some_and(|last| last.had_entries) && !cache_has_entries;
             let states_other_names = previous.as_ref().is_some_and(|previous| *previous != shape(fields));
             were_entries_erased || states_other_names
         });
-        StatusWrite { update, now, previous, cache_has_entries, has_change }
+        let previous = previous.map_or(PreviousFields::NotGuessed, PreviousFields::Shape);
+        StatusWrite { update, now, previous, cache_has_entries, is_ownership_check_due }
     }
 
     /// True if `cached` shows that nothing has to be sent. It must not be older than this controller's last write.
@@ -82,7 +93,7 @@ impl StatusWrite {
         let ownership = StatusOwnership::of(cached, &self.update.manager);
         // Without `managedFields`, any field in the status could be one that this controller no longer wants.
         let possibly_ours = if ownership.is_tracked { &Value::Null } else { &cached["status"] };
-        let may_write = self.has_change
+        let may_write = self.is_ownership_check_due
             || !self.patch_with(cached, &ownership, possibly_ours).is_empty()
             || self.update.fields.replacement().is_some_and(|fields| ownership.owns_more_than(fields))
             || self.update.conditions.may_hide_removal(cached, &ownership)
@@ -95,15 +106,15 @@ impl StatusWrite {
         let ownership = StatusOwnership::of(live, &self.update.manager);
         let patch = match source {
             StatusSource::Read | StatusSource::Apply => {
-                if self.previous.is_none() {
-                    self.previous = Some(self.guess_previous_fields(live, &ownership));
+                if matches!(self.previous, PreviousFields::NotGuessed) {
+                    self.previous = self.guess_previous_fields(live, &ownership);
                 }
                 self.patch(live, &ownership)
             }
             // What still differs is what the server defaults or prunes.
             StatusSource::Patch => Map::new(),
         };
-        self.has_change |= !patch.is_empty();
+        self.is_ownership_check_due |= !patch.is_empty();
 
         // An apply never follows an apply, so one that the server rejects is not repeated forever.
         if source != StatusSource::Apply && self.needs_ownership(&ownership) {
@@ -137,17 +148,20 @@ impl StatusWrite {
         DroppedFields::find(self.update.fields.json(), &stored["status"], resource)
     }
 
-    /// The merge patch of the status of `live`.
     pub(super) fn patch(&self, live: &Value, ownership: &StatusOwnership<'_>) -> Map<String, Value> {
-        self.patch_with(live, ownership, self.previous.as_ref().unwrap_or(&Value::Null))
+        let removable = match &self.previous {
+            PreviousFields::Shape(shape) => shape,
+            PreviousFields::NotGuessed | PreviousFields::None => &Value::Null,
+        };
+        self.patch_with(live, ownership, removable)
     }
 
-    /// The merge patch of the status of `object`, if the controller has stated the fields in `previous` before.
-    fn patch_with(&self, object: &Value, ownership: &StatusOwnership<'_>, previous: &Value) -> Map<String, Value> {
+    /// The merge patch of the status of `object`. The fields in `removable` count as ours, whoever owns them.
+    fn patch_with(&self, object: &Value, ownership: &StatusOwnership<'_>, removable: &Value) -> Map<String, Value> {
         let status = &object["status"];
         let mut patch = match &self.update.fields {
             StatusFields::Replace(fields) => {
-                let mut patch = ownership.patch(fields, previous);
+                let mut patch = ownership.patch(fields, removable);
                 patch.retain(|name, _| !RESERVED.contains(&name.as_str()));
                 patch
             }
@@ -167,24 +181,25 @@ impl StatusWrite {
         patch
     }
 
-    /// The [`shape`] of what an earlier process may have stated: all keys of the maps that we state now. If we state
+    /// What an earlier process may have stated: all keys of the maps that we state now. If we state
     /// `{"zones": {"a": 1}}`, a stored `zones.b` is thus removed, and a stored `url` stays.
     ///
-    /// Null if there are `managedFields`, which need no guess, or if the spec has not changed since that process wrote.
-    fn guess_previous_fields(&self, live: &Value, ownership: &StatusOwnership<'_>) -> Value {
+    /// None if there are `managedFields`, which need no guess, or if the spec has not changed since that process wrote.
+    fn guess_previous_fields(&self, live: &Value, ownership: &StatusOwnership<'_>) -> PreviousFields {
         let status = &live["status"];
         let has_spec_changed = !status["observedGeneration"].is_null() && self.update.changes_generation(live);
         if ownership.is_tracked || !has_spec_changed {
-            return Value::Null;
+            return PreviousFields::None;
         }
-        members(self.update.fields.json()).map(|(name, _)| (name.clone(), shape(&status[name]))).collect()
+        let stored_shapes = members(self.update.fields.json()).map(|(name, _)| (name.clone(), shape(&status[name])));
+        PreviousFields::Shape(stored_shapes.collect())
     }
 
     /// True if an ownership apply is due. Once we own some field, it waits for a change, so that a restart or an
     /// upgrade costs no request.
     fn needs_ownership(&self, ownership: &StatusOwnership<'_>) -> bool {
         let Some(fields) = self.update.fields.replacement() else { return false };
-        let is_due = self.has_change || ownership.shows_no_field_of_ours();
+        let is_due = self.is_ownership_check_due || ownership.shows_no_field_of_ours();
         is_due && !ownership.owns_all_of(fields)
     }
 

@@ -72,11 +72,14 @@ impl Apply<'_> {
         if mode != ApplyMode::Write || !self.history.is_irreplaceable() {
             return None;
         }
+        // The parent is only checked for a child that seems to be missing, so `creation` shows how this call went.
         let needs_note = match self.history.creation {
-            // The child was there. A permission to create it again must not stay for a later loss.
+            // The child was found at once. The note records it, or replaces a permission to create it again, which
+            // must not stay for a later loss.
             Creation::Unchecked => !self.history.has_existed() || parent.notes.permits_creation(&self.note_name()),
+            // The child was missing, and this call was allowed to create it.
             Creation::Allowed { .. } => true,
-            // Its existence was known, and only the cache lacked it.
+            // The child was known to have existed, and was only missing from the cache.
             Creation::Forbidden => false,
         };
         if !needs_note {

@@ -62,7 +62,7 @@ impl Apply<'_> {
             ChildStep::Done => self.finish_unchanged(),
             ChildStep::Read => self.read(),
             ChildStep::NameTaken(why) => ApplyStep::Fail(ApplyFailure::NameTaken(why)),
-            // Each step below leads to a write.
+            // Each step below writes, prepares a write, or waits until the child can be created.
             _ if self.setting.mode == ApplyMode::ReadOnly => {
                 ApplyStep::Fail(ApplyFailure::TryAgain("its parent is being deleted".into()))
             }

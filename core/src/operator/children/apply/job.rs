@@ -5,6 +5,18 @@
 //! ```
 //!
 //! Nothing deletes the Job before the note exists, so the result is not missed even if the controller is down.
+//!
+//! A Job is *gone* if it is missing or being deleted. The next step depends on the Job, and on the note of its success:
+//!
+//! | The Job | The note is unknown | Absent | Present |
+//! |---|---|---|---|
+//! | Has not succeeded, and is not gone | Apply | Apply | Apply |
+//! | Has succeeded, with the desired contents | Read the note | Write the note | Set the TTL, and return the Job |
+//! | Has succeeded, with other contents | Read the note | Apply | Set the TTL, and return the Job |
+//! | Is gone, and shows no success | Read the note | Apply | Return a completed Job in its place |
+//!
+//! A read-only call writes nothing, and needs no note in the second row. If `keep` or `outlive_parent` was added or
+//! removed after the success, the note and the Job's metadata are corrected first.
 
 use super::history::SuccessNote;
 use super::state::JobState;
@@ -17,7 +29,7 @@ use crate::operator::view::{conditions, metadata};
 use serde_json::{Value, json};
 
 impl Apply<'_> {
-    /// The next step for a Job that runs once, and has succeeded or is gone. `None` if it is applied like any child.
+    /// Follows the module's table. `None` leaves the step to `next_step`, as for any child.
     pub(super) fn decide_about_job(&mut self) -> Option<ApplyStep> {
         let note = self.history.note_for_success()?;
         let live = self.stored();
@@ -35,17 +47,16 @@ impl Apply<'_> {
         match self.history.success_note() {
             SuccessNote::Unknown => Some(self.send(State::Job(JobState::ReadingNote), ApplyRequest::GetParent)),
             SuccessNote::Absent if is_desired_success => Some(self.write_success(note)),
-            // The desired Job has yet to run.
             SuccessNote::Absent => None,
             SuccessNote::Present => self.decide_after_noted_success(),
         }
     }
 
-    /// The Job does not run again. At most its metadata and its TTL are written.
+    /// The table's last column. The Job does not run again, and at most its metadata and its TTL are written.
     fn decide_after_noted_success(&mut self) -> Option<ApplyStep> {
         let live = self.stored();
         let may_write = self.setting.mode != ApplyMode::ReadOnly;
-        // `next_step` patches the owner reference and the marker of a finished Job, and leaves its contents.
+        // Given `is_finished_job`, `next_step` does not apply. It only patches the owner reference and the marker.
         if may_write && !is_gone(live) && self.has_other_lifetime(live) {
             return None;
         }
@@ -110,7 +121,6 @@ impl Apply<'_> {
         }
     }
 
-    /// True if the stored object is the Job whose success is noted.
     pub(super) fn is_finished_job(&self) -> bool {
         self.history.success_note() == SuccessNote::Present && self.has_succeeded(self.stored())
     }
@@ -140,7 +150,6 @@ impl Apply<'_> {
         (may_write && keep != is_kept).then_some(Note::Succeeded { template, keep: is_kept })
     }
 
-    /// The merge patch that gives the Job its TTL, unless it has one.
     fn ttl_patch(&self) -> Option<Value> {
         let live = self.stored();
         let ttl = self.desired.ttl.as_ref().filter(|_| live["spec"]["ttlSecondsAfterFinished"].is_null())?;

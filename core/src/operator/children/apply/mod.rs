@@ -62,7 +62,7 @@ pub struct Apply<'a> {
     /// In a plan, the object on the server, once `stored` has the patches that would have been sent.
     unpatched: Option<Value>,
     schema: Schema,
-    /// The content hash as of `start`. Later renderings do not change it.
+    /// The content hash as `start` has rendered the child: as a new one, or for its last state if it was deleted.
     hash: u64,
     /// The parent permits a new child in place of a lost one.
     pub(crate) is_renewal: bool,
@@ -151,6 +151,7 @@ impl<'a> Apply<'a> {
         self.remember_deleted_values(last_state);
         self.remember_deleted_job(last_state);
 
+        // The successor is rendered without the old metadata. `self.hash` stays.
         self.desired.render_for(self.setting.parent, Baseline::Replaces(last_state));
     }
 
@@ -227,8 +228,8 @@ impl<'a> Apply<'a> {
         if let Some(refused) = refused {
             return self.diagnose(refused);
         }
-        // The schema is unavailable. Unless that is remembered, every change of the child's status asks for it again.
         if !self.annotations().has_fields() {
+            // The schema is unavailable. Unless that is remembered, each change of the child's status asks again.
             self.history.memory.refuses_fields_annotation = true;
         }
         self.decide()

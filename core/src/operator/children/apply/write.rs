@@ -9,6 +9,7 @@ use crate::operator::children::fight::Rewrites;
 use crate::operator::children::marker::content_hash;
 use crate::operator::children::memory::UpToDate;
 use crate::operator::children::refusal::Refusal;
+use crate::operator::children::rival::Rival;
 use crate::operator::children::step::Stored;
 use crate::operator::view::metadata;
 use alloc::format;
@@ -53,7 +54,9 @@ impl Apply<'_> {
         if self.setting.mode == ApplyMode::Plan {
             return self.rehearse(format, body);
         }
-        if self.progress.writes == Writes::None {
+        if let Some(rival) = self.find_rival() {
+            // `succeed` reports the rival if the write is delayed, and `remember_up_to_date` counts it otherwise.
+            self.progress.rival = Some(rival);
             if let Some(step) = self.delay_if_contested() {
                 return step;
             }
@@ -74,33 +77,42 @@ impl Apply<'_> {
         self.send(state, ApplyRequest::Patch { format, purpose: Purpose::Write, body })
     }
 
+    /// What the next write does, as a rollout sees it.
     pub(crate) fn alteration(&self) -> Alteration {
         let live = self.stored();
         let was_applied_alike =
             content_hash(live) == Some(self.desired.hash()) && self.desired.changed_secret_key(live).is_none();
         if self.desired.policy.never_waits {
+            // Whatever it does, it passes as a repair, which needs no slot.
             Alteration::Repair
         } else if live.is_null() {
             Alteration::Create
         } else if self.desired.is_create_only() || was_applied_alike {
+            // It brings no new contents: it writes our metadata, or undoes another client's edit.
             Alteration::Repair
         } else {
             Alteration::Change
         }
     }
 
-    /// Ends the call if another client keeps undoing this write. The parent then runs again when the next one is due.
-    fn delay_if_contested(&mut self) -> Option<ApplyStep> {
-        let live = self.stored.object();
-        // Unless the desired object has changed, another client has deleted or edited the child.
-        let is_same_child = live.is_null() || self.is_known_child();
-        if !is_same_child || !self.history.memory.last_matched(self.desired.fingerprint) {
+    /// The change of another client that the first write of this call would undo.
+    fn find_rival(&self) -> Option<Rival> {
+        if self.progress.writes != Writes::None {
             return None;
         }
-        let rival = self.progress.rival.insert(self.desired.rival(self.setting.parent, live));
+        let live = self.stored();
+        let is_same_child = live.is_null() || self.is_known_child();
+        // Unless the desired object has changed, another client has deleted or edited the child.
+        let is_contested = is_same_child && self.history.memory.last_matched(self.desired.fingerprint);
+        is_contested.then(|| self.desired.rival(self.setting.parent, live))
+    }
+
+    /// Ends the call if the rival keeps undoing this write. The parent then runs again when the next one is due.
+    fn delay_if_contested(&mut self) -> Option<ApplyStep> {
+        let rival = self.progress.rival.as_ref()?;
         let delay = self.history.memory.writes.as_ref()?.delay(self.now, rival)?;
         self.events.push(ApplyEvent::RunAfter(delay));
-        if live.is_null() {
+        if self.stored().is_null() {
             let why = format!("{rival} again and again, so it is created after a delay");
             return Some(ApplyStep::Fail(ApplyFailure::TryAgain(why)));
         }

@@ -132,18 +132,19 @@ impl Merger {
     fn merge_fields(&mut self, stated: &Value, place: Place<'_>) -> Value {
         let live = place.at.live;
         let mut merged = live.clone();
-        // Whether the apply sets or removes a field of this very map. A change deeper in a field does not count.
-        let mut has_change = false;
+        // The apply adds a field, or changes a scalar. A changed map or list does not count, even an atomic one.
+        let mut sets_field = false;
         for (name, value) in members(stated) {
             let value = self.below(PathSegment::Field(name.clone()), |merger| merger.merge(value, place.field(name)));
-            has_change |= value != live[name] && !has_parts(&live[name]);
+            sets_field |= value != live[name] && !has_parts(&live[name]);
             merged[name] = value;
         }
 
         let unstated: Vec<_> = members(live).map(|(name, _)| name).filter(|name| stated.get(name).is_none()).collect();
-        has_change |= unstated.iter().any(|name| place.at.ours.field(name).owns_any());
+        let omits_own_field = unstated.iter().any(|name| place.at.ours.field(name).owns_any());
+        let is_beside_change = sets_field || omits_own_field;
         for name in unstated {
-            self.add_unstated(PathSegment::Field(name.clone()), place.field(name), has_change);
+            self.add_unstated(PathSegment::Field(name.clone()), place.field(name), is_beside_change);
         }
         merged
     }
@@ -220,19 +221,22 @@ enum ItemSource {
 /// which is where it was if another client has changed its key. So the live `a X b` and the stated `a n b` give
 /// `a n X b`, and the stated `b a` gives `b a X`.
 fn merged_order(live_positions: &[Option<usize>], live_count: usize) -> Vec<ItemSource> {
-    let stated_at: BTreeMap<Option<usize>, usize> = live_positions.iter().copied().zip(0..).collect();
-    let mut unplaced = (0..live_positions.len()).peekable();
-    // Places the stated items before the index `end`, and the new items that follow them.
+    let stated_index_at: BTreeMap<usize, usize> =
+        live_positions.iter().enumerate().filter_map(|(index, position)| Some(((*position)?, index))).collect();
+    let is_new = |index: usize| live_positions.get(index) == Some(&None);
+    // Places the stated items from `next` up to `end`, and the new items that follow them.
+    let mut next = 0;
     let mut place_until = |end: usize, order: &mut Vec<ItemSource>| {
-        while let Some(index) = unplaced.next_if(|index| *index < end || live_positions[*index].is_none()) {
-            order.push(ItemSource::Stated(index));
+        while next < end || is_new(next) {
+            order.push(ItemSource::Stated(next));
+            next += 1;
         }
     };
 
     let mut order = Vec::new();
     place_until(0, &mut order);
     for position in 0..live_count {
-        match stated_at.get(&Some(position)) {
+        match stated_index_at.get(&position) {
             Some(index) => place_until(index + 1, &mut order),
             None => order.push(ItemSource::Unstated(position)),
         }
@@ -276,7 +280,6 @@ pub(in crate::operator::children) fn applied(body: &Value, live: &Value, manager
     Draft::of_part(editable, body, live, manager, Changes::All).result()
 }
 
-/// The contents, and the metadata that clients write.
 pub(in crate::operator::children) fn editable(object: &Value) -> Value {
     let metadata = members(metadata(object).0).filter(|(name, _)| EDITABLE_METADATA.contains(&name.as_str()));
     let mut editable = contents(object);

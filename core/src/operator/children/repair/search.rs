@@ -201,7 +201,6 @@ impl Search {
         };
     }
 
-    /// Records that the draft is invalid without `edit`.
     fn mark_necessary(&mut self, edit: Edit) {
         let Edit::Remove(suspect) = edit else { return };
         // A built-in kind says so if an error is about a limit. A CRD's rule does not.
@@ -224,7 +223,7 @@ impl Search {
     fn suspicion(&self, suspect: &Suspect) -> Suspicion {
         let root = field_names(suspect.root());
         Suspicion {
-            is_root_near_error: self.is_near_error(suspect.root(), root.len()),
+            is_root_near_error: self.is_near_error(suspect.root(), Some(suspect.root())),
             is_beside_change: suspect.is_beside_change,
             is_root_named: self.latest.causes().iter().any(|cause| cause.members().starts_with(&root)),
         }
@@ -233,8 +232,7 @@ impl Search {
     /// True if `edit` is worth a dry run, given the errors that remain.
     fn may_help(&self, edit: &Edit) -> bool {
         let suspect = match edit {
-            // An obsolete field has no root, so its depth does not matter.
-            Edit::Keep(path) => return self.is_near_error(path, 0),
+            Edit::Keep(path) => return self.is_near_error(path, None),
             Edit::Remove(suspect) => suspect,
         };
         // An error at `ports[1].name` allows the removal of a port. One at `ports` does not, since it may be a limit.
@@ -242,21 +240,27 @@ impl Search {
         if ends_at_item(&suspect.path) && !self.latest.causes().iter().any(|cause| cause.is_in_item_of(&list)) {
             return false;
         }
-        suspect.is_beside_change || self.is_near_error(&suspect.path, field_names(suspect.root()).len())
+        suspect.is_beside_change || self.is_near_error(&suspect.path, Some(suspect.root()))
     }
 
-    /// True if the part at `path` contains the field of an error, or is beside that. List items do not count as levels.
+    /// True if the part at `path` contains the field of an error, or is beside that. `root` is that of a suspect; an
+    /// obsolete field has none. List items do not count as levels. For an error at `spec.a.b`:
     ///
-    /// An error at `spec.a.b` is near `spec.a`, which contains it. It is also near `spec.a.c` and any part of that, but
-    /// only while the part's root is at most one level deeper than the error: `spec.a.c.d`, and not `spec.a.c.d.e`.
-    fn is_near_error(&self, path: &[PathSegment], root_depth: usize) -> bool {
+    /// | `path` | `root` | Near |
+    /// |---|---|---|
+    /// | `spec.a` | any | Yes: it contains the field |
+    /// | `spec.a.c.d.e` | `spec.a.c.d` | Yes: it is in `spec.a`, and its root is at most one level deeper than the error |
+    /// | `spec.a.c.d.e` | `spec.a.c.d.e` | No: its root is two levels deeper |
+    fn is_near_error(&self, path: &[PathSegment], root: Option<&[PathSegment]>) -> bool {
         let path = field_names(path);
+        let root_depth = root.map(|root| field_names(root).len());
         self.latest.causes().iter().any(|cause| {
             let error = cause.members();
             let contains_error = error.starts_with(&path);
             // The map around a top-level field would be the whole object.
             let map_around_error = if error.len() > 1 { &error[..error.len() - 1] } else { &error[..] };
-            let is_beside_error = path.starts_with(map_around_error) && root_depth <= error.len() + 1;
+            let is_root_too_deep = root_depth.is_some_and(|depth| depth > error.len() + 1);
+            let is_beside_error = path.starts_with(map_around_error) && !is_root_too_deep;
             contains_error || is_beside_error
         })
     }

@@ -26,8 +26,8 @@ use core::mem;
 /// Most reconciles end within this time.
 const NEW_FOR: Duration = Duration::from_millis(500);
 
-/// A reconcile counts as waiting for this long, in which most send their first request. Otherwise eight would start for one
-/// free place. That place still admits more reconciles without requests than [`MAX_NEW`] replaces.
+/// A reconcile counts as waiting for this long, in which most send their first request. Otherwise eight would start for
+/// one free place. That place still admits 20 reconciles without requests a second, against 16 under [`MAX_NEW`].
 const STARTING_FOR: Duration = Duration::from_millis(50);
 
 /// On a fast server, this is the only limit that is reached.
@@ -206,7 +206,6 @@ impl Concurrency {
         self.measured_until = self.measured_until.max(now);
     }
 
-    /// How many reconciles wait for a response from their server.
     fn waiting(&self) -> usize {
         self.runs.iter().filter(|run| run.requests > 0).count()
     }

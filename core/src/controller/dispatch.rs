@@ -30,8 +30,9 @@
 //!
 //! The queue has one timer for each key. The debounce, the retry and the requeue share it, and the earliest wins.
 //!
-//! A key's *trigger* is a number that says what has queued it, for logs and metrics. It is 0 for a retry or requeue,
-//! [`FOLLOW_UP_SOURCE`] for a follow-up, and otherwise the driver's choice. In the queue its type is [`Origin`].
+//! A key's *trigger* is a number that says what has queued it: 0 for a retry or requeue, [`FOLLOW_UP_SOURCE`] for a
+//! follow-up, and otherwise the driver's number for a source. A follow-up's run skips the reconciler, and the other
+//! triggers only label logs and metrics. The queue stores a trigger as an [`Origin`].
 //!
 //! # Deadlines
 //!
@@ -275,10 +276,10 @@ impl Controller {
         loop {
             let (key, ticket) = self.queue.get_at_least(now, lowest)?;
             let trigger = self.debounced.remove(&key).unwrap_or(self.queue.origin(&ticket));
-            // A held key returns with the trigger that `may_run` has got. It may have had events by then, so it must
-            // not return as a follow-up, which would skip the reconciler.
-            let trigger_on_return = if trigger == Origin::FOLLOW_UP { Origin::UNNAMED } else { trigger };
-            if may_run(&key, trigger_on_return.number()) {
+            // `may_run` sees a follow-up as unnamed, because the caller stores that trigger if it holds the key. The
+            // key may get events meanwhile, so it must not return as a follow-up, which skips the reconciler.
+            let trigger_if_held = if trigger == Origin::FOLLOW_UP { Origin::UNNAMED } else { trigger };
+            if may_run(&key, trigger_if_held.number()) {
                 return Some(self.start_run(now, key, ticket, trigger));
             }
             self.queue.done(now, ticket);

@@ -115,7 +115,8 @@ pub trait Caches {
 
     /// True if the key may belong to another shard.
     fn is_outside_shard(&self, key: &Key) -> bool;
-    /// True if every source has a usable cache of the key's namespace. A key that runs is the last one asked about.
+    /// True if every source has a usable cache of the key's namespace. The call may keep that namespace in the caches
+    /// for the run, so a key that runs must be the last one passed here.
     fn is_namespace_ready(&mut self, key: &Key) -> bool;
     /// True if the primary informer watches the key's namespace.
     fn is_namespace_watched(&self, key: &Key) -> bool;

@@ -24,8 +24,10 @@ type Node = u64;
 /// The hash of a node and of an [`Edge`] that leaves it.
 type EdgeId = u64;
 
-/// The target of an [`Edge::Continues`].
-const NOWHERE: u64 = 0;
+/// Where an edge leads: to a [`Node`], to a query's hash for [`Edge::End`], or [`NOWHERE`] for [`Edge::Continues`].
+type Target = u64;
+
+const NOWHERE: Target = 0;
 
 #[derive(Hash)]
 enum Edge<'a> {
@@ -42,13 +44,13 @@ enum Edge<'a> {
 /// One edge of a selector's path.
 pub(super) struct Link {
     edge: EdgeId,
-    target: u64,
+    target: Target,
 }
 
 pub(super) struct SelectorIndex {
     hasher: FixedState,
     /// The targets of each edge, and how many selectors use each target.
-    edges: HashMap<EdgeId, HashMap<u64, usize, FixedState>, FixedState>,
+    edges: HashMap<EdgeId, HashMap<Target, usize, FixedState>, FixedState>,
 }
 
 impl SelectorIndex {
@@ -65,8 +67,9 @@ impl SelectorIndex {
         let mut remaining: Vec<_> = selector.requirements().filter(|it| !edges_of(it).is_empty()).collect();
         let mut node = self.hasher.hash_one(namespace);
         let mut path = Vec::new();
-        // A search visits every target of an edge. So a requirement whose edges have many targets already, such as an
-        // `in` list that overlaps with those of other selectors, goes to the end of the path, which few searches reach.
+        // A search visits every target of an edge, so the requirement with the fewest other targets goes first. After
+        // `tier in (a,b)`, the list `tier in (a,c)` would give the edge `tier=a` a second target. So a selector with
+        // that list and `zone=x` begins with `zone=x`, and only the searches that pass it reach the list.
         while let Some(best) = (0..remaining.len()).min_by_key(|index| self.other_targets(node, remaining[*index])) {
             let requirement = remaining.remove(best);
             let next = self.node_after(node, requirement);
@@ -119,12 +122,11 @@ impl SelectorIndex {
         nodes
     }
 
-    /// The query hashes of the selectors whose paths end at `node`.
     pub(super) fn query_hashes(&self, node: Node) -> impl Iterator<Item = u64> {
         self.targets(node, Edge::End)
     }
 
-    fn targets(&self, node: Node, edge: Edge<'_>) -> impl Iterator<Item = u64> {
+    fn targets(&self, node: Node, edge: Edge<'_>) -> impl Iterator<Item = Target> {
         self.edges.get(&self.edge_id(node, edge)).into_iter().flat_map(|targets| targets.keys().copied())
     }
 
@@ -135,7 +137,7 @@ impl SelectorIndex {
         existing.map(|targets| targets.len() - usize::from(targets.contains_key(&own))).sum()
     }
 
-    fn link(&self, node: Node, edge: Edge<'_>, target: u64) -> Link {
+    fn link(&self, node: Node, edge: Edge<'_>, target: Target) -> Link {
         Link { edge: self.edge_id(node, edge), target }
     }
 

@@ -5,8 +5,11 @@
 //! Two parents that read each other therefore count up together. One that only follows a busy peer stops one round
 //! ahead of it.
 
-use super::throttle::{REPORTED_SCORE, StatusChange};
+use super::throttle::StatusChange;
 use alloc::string::String;
+
+/// A loop with peers is reported after as many rounds as a parent's own loop takes runs at most.
+const REPORTED_ROUNDS: u32 = 102;
 
 #[derive(Default)]
 pub(super) struct PeerLoop {
@@ -35,6 +38,6 @@ impl PeerLoop {
         }
         self.has_round_begun = false;
         self.rounds = self.rounds.saturating_add(1);
-        (self.rounds == REPORTED_SCORE).then(|| change.field.clone())
+        (self.rounds == REPORTED_ROUNDS).then(|| change.field.clone())
     }
 }

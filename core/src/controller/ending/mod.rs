@@ -1,7 +1,10 @@
 //! [`Conclusion`]: what the library does when a reconciler that returns an [`End`] has ended.
 //!
-//! If it has returned an `End` and no call has failed, the `End` decides. Otherwise the reconcile has failed, even if
-//! the reconciler has ignored the call's error, and the first row that applies decides:
+//! If it has returned an `End` and no call has failed, the `End` decides. But while the rollout has not admitted the
+//! parent, any `End` except a pause becomes `AwaitingRollout`, which does not prune.
+//!
+//! Otherwise the reconcile has failed, even if the reconciler has ignored the call's error, and the first row that
+//! applies decides:
 //!
 //! | The failure | Conclusion |
 //! |---|---|

@@ -93,7 +93,7 @@ impl ControllerCore {
         }
         monitor.added.insert(id, added);
         drop(monitor);
-        self.confirm_member(&*informer.0);
+        self.mark_behind_if_member(&*informer.0);
         // The handler's loop has not begun, so `added_source_synced` comes after this.
         let mut state = self.state.lock();
         let running: Vec<_> = state.running.iter().map(|run| run.key.clone()).collect();
@@ -125,9 +125,9 @@ impl ControllerCore {
         }
     }
 
-    /// A new leader confirms only the sources that it has. A member's informer that was running then, and becomes a source
-    /// later, may lack the old leader's writes. So it is behind until it has caught up.
-    fn confirm_member(&self, cache: &dyn AnyCache) {
+    /// Marks a member's cache as behind, unless it has caught up with `term_round`, the round of this leader's barrier.
+    /// That barrier has only covered the sources of its time, so a later one may lack the old leader's writes.
+    fn mark_behind_if_member(&self, cache: &dyn AnyCache) {
         let Some(round) = self.registry.upgrade().and_then(|registry| *registry.term_round.lock()) else { return };
         // A later start begins with a consistent list.
         let has_started = cache.status().started.load(Ordering::Acquire);

@@ -1,17 +1,20 @@
 //! [`Barrier`]: holds a managed factory's controllers until the caches contain every write from before a Lease was acquired.
 //!
 //! It asks each cache to catch up with one [`Round`], and normally waits for all. But one broken cache should not stop
-//! every controller, so some are *skipped*. Only the controllers that have a skipped cache as a source go on waiting
-//! for it, and any other reconcile that reads it fails. After the grace period, [`skip_after`], these are skipped:
+//! every controller, so some are *skipped*. Only the controllers that have declared a skipped cache as a source before
+//! their start go on waiting for it. Any other reconcile that reads it fails, unless the table says otherwise.
 //!
-//! | A cache that is behind, and | Is skipped |
-//! |---|---|
-//! | Is of another cluster | Unless this is a plan |
-//! | Has synced, but now gets 403 or 404 | With `holds_controllers`; or for a 404, if it is no source |
-//! | Has synced, but now gets 503 | If it is no source, no other cache is awaited, and this is no plan |
+//! | A cache that is behind, and | Is skipped | By |
+//! |---|---|---|
+//! | Is of another cluster | Unless this is a plan | `skip_remote_and_refused` |
+//! | Has synced, but now gets 403 or 404 | With `holds_controllers`; or for a 404, if it is no source | The same |
+//! | Has synced, but now gets 503 | If it is no source, no other cache is awaited, and this is no plan | `skip_unavailable` |
+//! | Has never synced, and gets 403 or 404 | At once, and reads as empty, unless this is a plan | [`Wait::of`] |
+//! | The same, in a plan | At once, if its CRD or its permission is missing | The same |
+//! | Has never synced, and keeps failing otherwise | Always | The same |
 //!
-//! [`Wait::of`] decides about a cache that has never synced, which may read as empty instead. A cache whose informer
-//! has not started is not awaited.
+//! Except for "at once", skipping begins after a grace period, [`skip_after`]. A cache whose informer has not started
+//! is not awaited.
 
 use super::running::ControllerCore;
 use super::startup::GATE_PATIENCE;
@@ -114,7 +117,7 @@ impl Barrier {
         });
     }
 
-    /// The last row of the table. Removes the skipped ones from `caches`.
+    /// The third row of the table. Removes the skipped ones from `caches`.
     fn skip_unavailable(
         &mut self,
         caches: &mut Caches,
@@ -127,7 +130,10 @@ impl Barrier {
             status.synced.load(Ordering::Acquire) && status.is_unavailable() && !is_source(cache, controllers)
         };
         // While other caches are behind too, the 503 may be for the whole server, and not for one aggregated API.
-        if caches.iter().any(|cache| !is_down(cache) && self.await_or_skip(cache, factory, timeout).is_some()) {
+        // This test may skip some of those, as `poll` does for all of them afterwards.
+        let is_other_awaited =
+            caches.iter().any(|cache| !is_down(cache) && self.await_or_skip(cache, factory, timeout).is_some());
+        if is_other_awaited {
             return;
         }
         let skipped = caches.extract_if(.., |cache| is_down(cache) && self.skip_if_behind(cache, factory));
@@ -221,7 +227,7 @@ impl Barrier {
 }
 
 impl Wait {
-    /// Skips a cache that has never synced: at once for a 403 or 404, and for other failures after the grace period.
+    /// The last three rows of the table.
     fn of(cache: &Arc<dyn AnyCache>, factory: &FactoryCore, timeout: Duration) -> Self {
         if !cache.fails_to_sync(skip_after(timeout)) {
             return Wait::Continue;
@@ -270,7 +276,6 @@ fn is_slow(cache: &dyn AnyCache, sync_timeout: Duration) -> bool {
     may_catch_up(cache) && !is_failing
 }
 
-/// True if the cache was skipped, is still behind, and runs.
 fn may_catch_up(cache: &dyn AnyCache) -> bool {
     let status = cache.status();
     let is_running = status.started.load(Ordering::Acquire) && !status.stopped.load(Ordering::Acquire);

@@ -47,7 +47,7 @@ impl SourceCaches {
         }
     }
 
-    /// Reports the changes since the last call to `admission`. Returns true if namespaces have changed.
+    /// Reports to `admission` the changes since the last call. Returns true if namespaces have changed.
     pub(super) fn report_changes(&mut self, admission: &mut Admission<ExpectedWrite>) -> bool {
         if self.listener.take_change() {
             admission.cache_changed();

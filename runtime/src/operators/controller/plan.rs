@@ -40,8 +40,8 @@ impl ControllerCore {
     pub(super) fn record_in_plan(&self, scope: &ReconcileScope, verdict: &Verdict) {
         let Some(PlanEntry { log, parent: Some(parent) }) = &scope.run.plan else { return };
         // A `Reconciler` has said why it did not prune.
-        let concludes = self.shared.operator.upgrade().is_some_and(|state| state.rules.form.is_reconciler());
-        let has_skipped_prune = self.has_children && !concludes && !scope.run.machine.lock().has_pruned();
+        let is_reconciler = self.shared.operator.upgrade().is_some_and(|state| state.rules.form.is_reconciler());
+        let has_skipped_prune = self.has_children && !is_reconciler && !scope.run.machine.lock().has_pruned();
         let failure = describe_failure(verdict);
         let ending = Ending { controller: &self.declared.name, failure: failure.as_deref(), has_skipped_prune };
         log.with(|planner| planner.reconciled(parent, &ending));

@@ -81,7 +81,7 @@ impl<T> Context<T> {
         objects.inspect(|objects| self.record_inputs(objects)).inspect_err(|error| self.failed(error))
     }
 
-    /// Records the versions of the objects that the reconciler receives.
+    /// Records the versions of all objects that the reconciler receives. A change of one explains a changed child.
     fn record_inputs<K>(&self, objects: &[Obj<K>]) {
         let Some(scope) = &self.scope else { return };
         let Some(memory) = scope.state().and_then(|state| state.known_memory(&scope.run.key)) else { return };
@@ -132,7 +132,7 @@ impl<T> Context<T> {
             return Err(refused(&query, why));
         }
 
-        // A rollout needs the versions of the reconcile's inputs.
+        // Apart from `record_inputs`, a rollout keeps its own record: the version of each input that is read by name.
         if let Query::Key(key) = &query
             && state.as_ref().is_some_and(|state| state.fleet.is_some())
             && let Some(version) = (source.input_version)(key)

@@ -90,6 +90,7 @@ impl ControllerCore {
         mut future: Pin<&mut (impl Future<Output = R> + ?Sized)>,
         mut timeout: Option<Pin<&mut impl Future>>,
     ) -> Result<R, Verdict> {
+        // `on_abort` is notified once for each ended term, and on abort. So this completes when either happens.
         let mut aborted = pin!(self.shared.on_abort.past(environment.scope.term));
         let cancelled = || Poll::Ready(Err(Verdict::Retry(super::scope::CANCELLED.into())));
         std::future::poll_fn(|cx| {

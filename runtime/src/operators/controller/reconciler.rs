@@ -88,7 +88,7 @@ impl<T: Object + Serialize> Functions<T> {
             Lookup::Gone => return done(),
             Lookup::Undecodable(_) if scope.is_follow_up => return done(),
             Lookup::Undecodable(object) => {
-                // A parent with our finalizer is ours, whatever `only` says.
+                // No guess is needed without `only`, or for a parent with our finalizer. Such a parent is ours.
                 let guess = self.guess_by_only().filter(|_| !has_finalizer(&scope, &object.metadata().finalizers));
                 return fail_undecodable(scope, client, object.error().into(), guess);
             }
@@ -238,13 +238,22 @@ impl Responsibility {
     /// string. The class still decodes, so the installation that it names reports the error.
     fn of(state: &OperatorState, parent: &Obj<DynamicObject>, guess: GuessResponsibility) -> Result<Self, Error> {
         let stored = parent.to_json().map_err(Error::from)?;
-        // If too little of it fits for a guess, it is ours only if its `Ready` is certainly ours to write.
-        let without_guess = if state.rules.policy.owns_condition { Self::Ours } else { Self::Foreign };
-        // A parent whose status we have written stays selected until it decodes again.
         let was_selected = has_own_status(&stored, state.manager());
-        let by_selection = if was_selected { Self::Ours } else { guess(parent).unwrap_or(without_guess) };
-        // The value that does not fit may be the one that assigns the parent to another installation.
-        Ok(if has_foreign_ready(&stored, state.manager()) { Self::Foreign } else { by_selection })
+        let guessed = if was_selected { None } else { guess(parent) };
+        Ok(if has_foreign_ready(&stored, state.manager()) {
+            // The value that does not fit may be the one that assigns the parent to another installation.
+            Self::Foreign
+        } else if was_selected {
+            // A parent whose status we have written stays selected until it decodes again.
+            Self::Ours
+        } else if let Some(guessed) = guessed {
+            guessed
+        } else if state.rules.policy.owns_condition {
+            // Too little of it fits for a guess, but its `Ready` is certainly ours to write.
+            Self::Ours
+        } else {
+            Self::Foreign
+        })
     }
 }
 

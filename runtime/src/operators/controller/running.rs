@@ -27,6 +27,7 @@ use crate::informer::AnyCache;
 use crate::observe::panics::{PanicLog, PanicSite};
 use crate::observe::{Observed, Observer, notify_observer, notify_observer_without_warning};
 use crate::reconcile::host::Host;
+use crate::reconcile::state::OperatorState;
 use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::sync::{Arc, Lives, Mutex, OnceLock, Signal, Weak};
 use crate::workqueue::RateLimiter;
@@ -207,7 +208,8 @@ impl ControllerCore {
         });
     }
 
-    /// Enqueues the key of a primary object that a watch event has updated, unless that is the echo of a failed reconcile.
+    /// Enqueues the key of a primary object that a watch event has updated. The update may be the echo of a reconcile's
+    /// own write, so `Echoes` defers it while the key runs, and may delay or drop it.
     pub(super) fn enqueue_update(&self, key: Key, update: &ParentUpdate) {
         self.enqueue_with([key], |state, now, key| {
             state.echoes.updated(now, &mut state.dispatcher, key, update.clone())
@@ -240,7 +242,6 @@ impl ControllerCore {
         });
     }
 
-    /// Enqueues a key if it was held because its object did not decode.
     pub(super) fn release_undecodable(&self, key: &Key) {
         self.update(|ControllerState { admission, dispatcher, .. }| {
             admission.recheck_key(self.clock.now(), dispatcher, key, HoldReason::Undecodable)
@@ -489,12 +490,13 @@ impl ControllerCore {
 
     /// Asks the user's rate limiter for the delay after a failure. `None` if it panics.
     ///
-    /// The events of its children can run an operator's parent at any rate, so the parent's memory decides which
-    /// failures count. A plain controller counts every failure, as in client-go. So does a key without an object,
-    /// because its memory is dropped after each run.
+    /// Children's events can rerun a failing parent at once, so its memory decides which failures count. A plain
+    /// controller counts every failure, as in client-go. So does a key without an object, because its memory is dropped
+    /// after each run.
     fn retry_delay(&self, now: Time, key: &Key, failures: u32) -> Option<Duration> {
         let backoff = |failures| guard::call(|| self.limiter.backoff(key, failures)).ok();
-        match self.shared.operator.upgrade().filter(|state| state.rules.form.is_reconciler() || self.has_children) {
+        let uses_memory = |state: &Arc<OperatorState>| state.rules.form.is_reconciler() || self.has_children;
+        match self.shared.operator.upgrade().filter(uses_memory) {
             Some(state) if state.is_cached(key) => state.memory(key).lock().retry_delay(now, failures, backoff),
             Some(_) | None => backoff(failures),
         }

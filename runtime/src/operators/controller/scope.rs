@@ -114,7 +114,8 @@ impl ReconcileScope {
     }
 
     /// Removes the values of Secrets from the verdict. If the reconcile's writes were refused, its result cannot be
-    /// trusted, so it becomes a retry. A panic stays, and so does a cancelled run's verdict if no term follows.
+    /// trusted, so anything but a panic becomes a retry. A cancelled run is retried only with `standby_on_lease_loss`,
+    /// because otherwise the controller ends.
     pub(super) fn override_verdict(&self, mut verdict: Verdict) -> Verdict {
         if let Some(message) = message_mut(&mut verdict) {
             self.redact(message);

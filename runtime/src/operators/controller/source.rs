@@ -2,13 +2,11 @@
 //!
 //! | Declared with | Attached by | A notification enqueues | An object that does not decode enqueues |
 //! |---|---|---|---|
-//! | `Controller::new` | [`primary`] | The object's own key | Its key, with `reconcile_undecodable` or when it is deleted |
-//! | `manages` | [`children`] | Its owner, and the keys that wait for it | Its owner |
-//! | `owns` | [`owned`] | Its owner | Its owner |
-//! | `watches` | [`secondary`] | The mapper's keys | The same, if the mapper and predicates are those of `owns` |
-//!
-//! The last column has conditions. With `reconcile_undecodable`, the predicates must select the object. Otherwise they
-//! must only filter updates, and an owner's kind must be known.
+//! | `Controller::new` | [`primary`] | The object's own key | Its key, with `reconcile_undecodable`, if the predicates select it |
+//! | | | | Its key when it is deleted, if the predicates only filter updates |
+//! | `manages` | [`children`] | Its owner, and the keys that wait for it | Its owner, if the owners' kind is known |
+//! | `owns` | [`owned`] | Its owner | Its owner, if that kind is known and the predicates only filter updates |
+//! | `watches` | [`secondary`] | The mapper's keys | As for `owns`, if the mapper is that of `owns` |
 //!
 //! The sources of `reads` and `fetches` are in [`reads`](super::reads).
 
@@ -33,7 +31,6 @@ pub(super) type Predicates<T> = Vec<Quiet<Box<dyn Predicate<T>>>>;
 /// The handler of a source, and the loop that the adapter has to run for it.
 pub(super) type Attached = (Registration, Box<dyn HandlerLoop>);
 
-/// Attaches the informer of the objects that the controller reconciles.
 pub(super) fn primary<T: Object>(
     informer: &InformerHandle<T>,
     context: SourceContext,
@@ -66,7 +63,8 @@ pub(super) fn primary<T: Object>(
         }
         let is_selected = change.before().into_iter().chain(change.after()).any(|state| selects(&filters, state));
         // The deletion of a never-decoded object has no notification. The user's own predicate might have rejected it.
-        if (reconcile_undecodable && is_selected) || (has_left_quarantine && is_built_in && !lister.has(key)) {
+        let was_deleted_unnoticed = || has_left_quarantine && !lister.has(key);
+        if (reconcile_undecodable && is_selected) || (is_built_in && was_deleted_unnoticed()) {
             context.enqueue([key.clone()], Priority::Normal);
         }
     });
@@ -139,7 +137,6 @@ fn map_to_owners<T: Object>(
     }
 }
 
-/// Attaches an informer of related objects.
 pub(super) fn secondary<T: Object>(
     informer: &InformerHandle<T>,
     context: SourceContext,

@@ -71,14 +71,15 @@ impl SourceContext {
             return self.enqueue_for_update(object.to_key(), update, keys.into_iter().collect());
         }
 
-        let keys = keys.into_iter().filter(|key| cause != Cause::NamespaceRemoved || self.is_held_with(key, object));
+        let keys =
+            keys.into_iter().filter(|key| cause != Cause::NamespaceRemoved || self.is_safe_on_removal(key, object));
         let is_backlog = matches!(cause, Cause::List | Cause::Resync | Cause::NamespaceAdded);
         self.enqueue(keys, if is_backlog { Priority::Low } else { Priority::Normal });
     }
 
-    /// True if `key` does not run while the namespace of `object` is not watched. The objects of such a namespace leave
-    /// the cache although they exist, so any other key must not be enqueued for that: it would find them missing.
-    fn is_held_with(&self, key: &Key, object: KeyRef<'_>) -> bool {
+    /// A removed namespace's objects leave the cache although they exist, so a reconcile would take them for deleted.
+    /// True if `key` is safe from that, because it cannot run until the namespace of `object` is watched again.
+    fn is_safe_on_removal(&self, key: &Key, object: KeyRef<'_>) -> bool {
         self.added.is_none() && !self.core.cluster_scoped && key.namespace() == object.namespace()
     }
 

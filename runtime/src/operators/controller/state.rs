@@ -184,12 +184,14 @@ impl ControllerState {
         reports: &mut Vec<Report>,
     ) -> Option<Run> {
         let namespaces_changed = self.caches.report_changes(&mut self.admission);
+        // A cache that these keys had to skip has become readable. It need not be a source, so they borrow `Added`.
         for key in self.unreadable.take_ready(&self.caches.listener) {
             self.dispatcher.enqueue_event(now, key, Priority::Low, Trigger::Added.number());
         }
 
         let run = self.admission.next(now, &mut self.dispatcher, conditions, lowest, &mut self.caches);
         reports.extend(self.caches.newly_behind.take().into_iter().map(Report::MemberBehind));
+        // `admission.next` has filled these through `is_namespace_ready`, for the last key that it has checked.
         let namespaces = mem::take(&mut self.caches.guards);
         if let Some(run) = &run {
             self.run_started(now, run, namespaces, reports);

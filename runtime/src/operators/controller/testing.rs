@@ -11,11 +11,11 @@ impl ControllerCore {
     pub fn reconciles_if_idle(&self) -> Option<u64> {
         let state = self.state.lock();
         let now = self.clock.now();
-        let is_due = state.caches.listener.has_changed()
+        let is_check_due = state.caches.listener.has_changed()
             || state.admission.has_unchecked_change()
             || state.admission.deadline().is_some_and(|at| at <= now);
-        let is_due = is_due && !self.is_stopping();
-        let idle = state.dispatcher.is_idle() && !(state.awaits_writes() && is_due);
+        let is_about_to_release = is_check_due && !self.is_stopping() && state.awaits_writes();
+        let idle = state.dispatcher.is_idle() && !is_about_to_release;
         idle.then(|| state.dispatcher.counts().reconciles)
     }
 
@@ -24,8 +24,10 @@ impl ControllerCore {
         !self.is_idle() || self.state.lock().delayed() > 0
     }
 
-    /// Ends the delays of the keys that wait for a retry or requeue. Keys that wait for their writes are released too if
-    /// `caches_current_after` is still the number of reconciles.
+    /// Ends the delays of the keys that wait for a retry or requeue.
+    ///
+    /// `caches_current_after` is a result of [`reconciles_if_idle`](Self::reconciles_if_idle), after which the caches
+    /// were current. If no reconcile has started since, the keys that wait for their writes are released too.
     pub fn run_postponed_keys(&self, caches_current_after: Option<u64>) {
         self.run_keys_due_within(None, caches_current_after);
     }

@@ -28,11 +28,13 @@ pub fn last_reconciles(factory: &FactoryCore) -> Vec<Reconciled> {
     let caches = factory.registry().caches();
     let controllers = factory.controllers();
     let mut reconciles = factory.trace().last();
+    // The trace has each controller's address. The caller gets its position, and nothing of one that is gone.
     reconciles.retain_mut(|reconciled| {
         let position = controllers.iter().position(|controller| controller.id() == reconciled.controller);
         reconciled.controller = position.unwrap_or_default();
         position.is_some()
     });
+    // The trace has each informer's name in logs. The caller gets its resource, if it is of this factory.
     for reconciled in &mut reconciles {
         reconciled.lookups.retain_mut(|lookup| {
             let Some(cache) = caches.iter().find(|cache| *cache.status().subject == lookup.resource) else {

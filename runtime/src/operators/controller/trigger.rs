@@ -12,7 +12,7 @@ pub(super) enum Trigger {
     External,
     /// The source with this index, among those that were declared before the start.
     Source(u16),
-    /// Any source that was added to the running controller.
+    /// Any source that was added to the running controller, or any informer that has become readable for the key.
     Added,
     /// One of the library's own timers. Its run does not call the reconciler.
     FollowUp,

@@ -53,8 +53,8 @@ pub(super) fn skip_after(sync_timeout: Duration) -> Duration {
 /// Skips the informers that have not synced, if they keep failing and some controller can run without them. Returns
 /// true if it did.
 ///
-/// An informer that is no controller's source is there to be read through a lister, and any controller may do so. The
-/// sources of sharded controllers are not known before they start.
+/// Only sources are skipped, because any controller may read another informer through a lister. With shards, any
+/// informer is, because the sources of sharded controllers are not known before they start.
 pub(crate) fn start_without_failing_informers(
     factory: &FactoryCore,
     has_shards: bool,

@@ -378,7 +378,7 @@ impl PlannedSource {
 fn claims_source(claims: &Claims) -> PlannedSource {
     let reads = Arc::clone(&claims.reads);
     let source = PlannedSource::new(&claims.informer, |informer, context| reads.attach(informer, context));
-    // The resource's name is the trigger for the claims that the reconciler reads itself.
+    // With the resource's name, this trigger would be mistaken for the reconciler's own source of claims.
     PlannedSource { trigger_name: "claims".into(), ..source }
 }
 

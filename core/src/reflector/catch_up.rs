@@ -155,12 +155,13 @@ impl CatchUp {
         RoundRequest::Probe
     }
 
-    /// Applies the module's table to a failure that leaves the cursor usable. Without a repeat, the round lists.
+    /// Applies the module's table to a failure that leaves the cursor usable.
     pub(super) fn request_failed(&mut self, fault: &Fault) {
         let is_outage = matches!(fault.code, 429 | 502..=504)
             || [reason::REFUSED, reason::DEADLINE].contains(&fault.reason.as_str());
         if !is_outage {
             if self.retries >= MAX_RETRIES {
+                // `step` stays, so `next_request` finds a probe or a short watch without a result, and lists.
                 return;
             }
             self.retries += 1;

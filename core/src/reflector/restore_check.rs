@@ -187,10 +187,15 @@ impl RestoreCheck {
     /// Returns how to send a probe that is due, or `None` if it is postponed because other informers have used up the
     /// budget. The budget applies only to the probe after a failed watch.
     pub(super) fn try_start(&mut self, now: Time, cursor: &Version) -> Option<Attempt> {
-        let AfterFailure::DueAt(at, attempt) = self.after_failure else { return Some(Attempt::Full) };
-        if now < at {
-            return Some(Attempt::Full);
-        }
+        let attempt = match self.after_failure {
+            AfterFailure::DueAt(at, attempt) if at <= now => attempt,
+            // The probe is due for another reason: the end of the quiet period, or a retry.
+            AfterFailure::DueAt(..)
+            | AfterFailure::NoProbe
+            | AfterFailure::Outage
+            | AfterFailure::Delay(_)
+            | AfterFailure::Postponed => return Some(Attempt::Full),
+        };
         if self.budget.as_ref().is_none_or(|budget| budget.try_start(now, cursor)) {
             return Some(attempt);
         }

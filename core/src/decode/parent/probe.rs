@@ -9,7 +9,13 @@
 //!
 //! An error of `serde_json` has such facts only in its message. So this file has a deserializer that accepts the same
 //! input, with [`Misfit`] as its error. A misfit starts at the failing value, with an empty pointer. As it is returned
-//! through each enclosing list and object, that container prepends its segment.
+//! through each enclosing list and object, that container prepends its segment. In the first example:
+//!
+//! | The misfit leaves | `pointer` | `struct_fields` | `status_fields` |
+//! |---|---|---|---|
+//! | The member `phase` | `/phase` | | |
+//! | The struct `Status` | `/phase` | `phase` | |
+//! | The member `status` | `/status/phase` | | `phase` |
 
 use crate::object::number::PlainNumber;
 use alloc::format;
@@ -78,6 +84,7 @@ impl Misfit {
     /// Moves the misfit from a member or element of this name to its container.
     fn prepend(mut self, name: &str) -> Self {
         self.pointer.insert_str(0, &segment(name));
+        // Each segment moves up by one. If the container is a map, `expected_map` then sets bit 0 for this one.
         self.map_keys <<= 1;
         // Each container overwrites this, so only the document's own member `status` counts in the end.
         self.status_fields = self.struct_fields.take().filter(|_| name == "status");

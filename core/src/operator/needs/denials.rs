@@ -64,6 +64,8 @@ impl Needs {
     /// True if this permission, when granted, shows that its namespace has a Role, and so still exists. To ask the
     /// server for the namespace would need another permission.
     fn comes_from_role(&self, permission: &Permission, reason: &Reason) -> bool {
+        // A replica is not ready without a required permission, so a working Role has it. But if the permission is also
+        // declared for the whole cluster or for all objects, that broader grant could be what allows it.
         is_required(reason) && !permission.broader().any(|broader| self.declared.contains_key(&broader))
     }
 

@@ -110,8 +110,8 @@ impl Inquiry {
     }
 
     pub(crate) fn ready(&mut self) {
-        // A Pod in a crash loop is ready at times too. So after a known cause, a relapse is listed at once, unless
-        // the rate limit has reserved a time.
+        // A Pod in a crash loop is ready at times too. So after a known cause, a relapse is listed at once. A reserved
+        // time stays, so that the workload keeps its place in the rate limit.
         let had_cause = !self.message.is_empty();
         let due = if had_cause && !self.is_due_reserved { Time::ZERO } else { self.due };
         *self = Inquiry { spec_hash: self.spec_hash, due, is_due_reserved: self.is_due_reserved, ..Inquiry::default() };
@@ -123,17 +123,20 @@ impl Inquiry {
         if now < self.due {
             return Some(self.due.since(now));
         }
+        // With a reservation, the request goes before those without one. The rate limit lets an old one expire.
         let since_reservation = self.is_due_reserved.then(|| now.since(self.due));
         match pace.request(since_reservation) {
             Permit::Granted => {
                 self.is_due_reserved = false;
                 None
             }
+            // The rate limit has reserved a later time.
             Permit::Queued(delay) => {
                 self.is_due_reserved = true;
                 self.due = now + delay;
                 Some(delay)
             }
+            // The reservation stands, but the last second has had too many requests.
             Permit::Busy(delay) => Some(delay),
         }
     }

@@ -205,8 +205,8 @@ impl SharedPace for (Time, &RefCell<Limits>) {
         self.1.borrow_mut().events.request(self.0, ticket)
     }
 
-    fn request(&self, since_turn: Option<Duration>) -> Permit {
-        self.1.borrow_mut().pace.request(self.0, since_turn)
+    fn request(&self, since_reservation: Option<Duration>) -> Permit {
+        self.1.borrow_mut().pace.request(self.0, since_reservation)
     }
 }
 

@@ -55,7 +55,9 @@ pub(crate) struct Generated {
     pub(crate) at: u64,
     pub(crate) parent_created: u64,
     /// The create-only Secrets that the parent's StatefulSets required then. They include its own name after a loss.
-    /// If a StatefulSet had been changed already, they also include those that the reconcile had not wanted yet.
+    ///
+    /// In a rename, the StatefulSet may be applied before the Secret, and then no longer shows the old name. So after a
+    /// changed StatefulSet, each of the parent's create-only Secrets that the reconcile had not stated so far counts.
     pub(crate) predecessors: Vec<String>,
 }
 

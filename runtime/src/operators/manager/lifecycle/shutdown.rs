@@ -109,6 +109,7 @@ impl ManagerCore {
                 self.enter(ShutdownStage::AfterSyncTasks { until: deadline.max(now + ABORT_TIMEOUT) }, deadline)
             }
             Some(TermAction::StopInformers | TermAction::Cancel | TermAction::Rejoin) | None => {
+                // Two stages await the term, until an abort is overdue. The others get here after their own wait.
                 let awaits_term = matches!(stage, ShutdownStage::LeaderWork | ShutdownStage::Informers);
                 if awaits_term && !is_abort_overdue { Some(wait) } else { self.leave_stage(shutdown, now) }
             }

@@ -36,10 +36,11 @@ pub(crate) struct Details {
 /// An entry of `details.causes`: an invalid field, or a more specific reason.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub(crate) struct Cause {
+    #[serde(skip_serializing_if = "str::is_empty")]
     reason: &'static str,
     message: String,
     #[serde(skip_serializing_if = "str::is_empty")]
-    field: Cow<'static, str>,
+    pub(crate) field: Cow<'static, str>,
 }
 
 /// The JSON form of a Status.

@@ -94,6 +94,8 @@ pub(crate) struct Table {
     pub(crate) shape: Shape,
     pub(crate) status_subresource: bool,
     objects: Arc<Objects>,
+    /// The objects of which a changed CRD hides a field, as they were written. An entry counts until its object changes.
+    pub(crate) unpruned: Objects,
     log: VecDeque<Change>,
     /// The oldest version from which a watch may start.
     floor: u64,
@@ -121,6 +123,7 @@ impl Table {
             shape,
             status_subresource,
             objects: Arc::default(),
+            unpruned: Objects::new(),
             log: VecDeque::new(),
             floor: version,
             known: version,
@@ -287,6 +290,7 @@ impl Table {
     /// Frees all data, for a removed resource that has no watches left.
     pub(crate) fn clear(&mut self) {
         self.objects = Arc::default();
+        self.unpruned.clear();
         self.log.clear();
         self.snapshots.clear();
     }

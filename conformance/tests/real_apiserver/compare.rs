@@ -4,6 +4,7 @@
 mod deleting;
 mod operator;
 mod resources;
+mod schemas;
 
 use crate::harness::{Cluster, cluster, eventually};
 use informer_core::Resource;
@@ -56,6 +57,8 @@ enum Shown {
     Owners,
     Metadata,
     Name,
+    /// Of an error, only the status code and the fields that it names.
+    Causes,
 }
 
 fn row(name: &'static str, ask: &'static str) -> Row {
@@ -85,6 +88,11 @@ impl Row {
 
     fn only_metadata(mut self) -> Self {
         self.shown = Shown::Metadata;
+        self
+    }
+
+    fn only_causes(mut self) -> Self {
+        self.shown = Shown::Causes;
         self
     }
 
@@ -132,6 +140,7 @@ fn prelude() -> BTreeMap<&'static str, String> {
         ("g", "/apis/operator.example.com/v1/namespaces/compare/gizmos".to_string()),
         ("events", "/apis/events.k8s.io/v1/namespaces/compare/events".to_string()),
         ("jobs", "/apis/batch/v1/namespaces/compare/jobs".to_string()),
+        ("k", "/apis/schemas.example.com/v1/namespaces/compare/knobs".to_string()),
         ("leases", "/apis/coordination.k8s.io/v1/namespaces/compare/leases".to_string()),
         ("accounts", "/api/v1/namespaces/compare/serviceaccounts".to_string()),
         ("secrets", "/api/v1/namespaces/compare/secrets".to_string()),
@@ -148,7 +157,7 @@ fn rows() -> Vec<Row> {
             .flatten(),
     );
     rows.extend([deleting::held(), deleting::options(), deleting::types(), deleting::metadata()].into_iter().flatten());
-    rows.extend([deleting::custom(), operator::rows(), losing_history()].into_iter().flatten());
+    rows.extend([deleting::custom(), operator::rows(), schemas::rows(), losing_history()].into_iter().flatten());
     rows
 }
 
@@ -519,6 +528,10 @@ impl Side<'_> {
                 value["owners"][key.join(" ")] = entry["fieldsV1"].clone();
             }
         }
+        if matches!(row.shown, Shown::Causes) {
+            let causes = value["body"]["details"]["causes"].as_array().into_iter().flatten();
+            value["body"] = causes.map(|cause| cause["field"].clone()).collect();
+        }
         strip(&mut value, row.shown);
         value
     }
@@ -598,7 +611,7 @@ fn strip(value: &mut Value, shown: Shown) {
     match value {
         Value::Object(fields) => {
             match (fields.get("metadata").filter(|metadata| metadata.get("name").is_some()), shown) {
-                (_, Shown::All | Shown::Owners) => {}
+                (_, Shown::All | Shown::Owners | Shown::Causes) => {}
                 (Some(metadata), Shown::Metadata) => *value = metadata.clone(),
                 (Some(metadata), Shown::Name) => *value = metadata["name"].clone(),
                 (None, _) => fields.values_mut().for_each(|field| strip(field, shown)),

@@ -1,5 +1,5 @@
 //! Finds the mistakes in a Pod template for which a cluster creates no Pod: in labels, the selector, names, ports, mounts and
-//! quantities.
+//! quantities, and in the name and the restart policy of a Job.
 //!
 //! They only cause warnings, because tests that pass with such a template must keep passing.
 
@@ -17,6 +17,7 @@ const PORT_NAME_MAX: usize = 15;
 pub(crate) fn mistakes(kind: &str, object: &Value, schema: Schema<'_>) -> Vec<String> {
     let root = Field { value: object, path: String::new() };
     let spec = root.get("spec");
+    let name = root.get("metadata").get("name");
     let template = match kind {
         "apps.Deployment" | "apps.StatefulSet" | "apps.DaemonSet" | "apps.ReplicaSet" => spec.get("template"),
         "batch.Job" | "core.ReplicationController" => spec.get("template"),
@@ -28,8 +29,18 @@ pub(crate) fn mistakes(kind: &str, object: &Value, schema: Schema<'_>) -> Vec<St
     let labels = template.get("metadata").get("labels");
     mistakes.labels(&labels);
     // A stub without containers is not meant to run.
-    if kind.starts_with("apps.") && !items(&template.value["spec"]["containers"]).is_empty() {
+    let has_containers = !items(&template.value["spec"]["containers"]).is_empty();
+    if kind.starts_with("apps.") && has_containers {
         mistakes.selector(&spec.get("selector"), &labels);
+    }
+    let policy = template.get("spec").get("restartPolicy");
+    if kind.starts_with("batch.") && has_containers && !matches!(text(policy.value), "OnFailure" | "Never") {
+        mistakes.add(&policy, "must be OnFailure or Never");
+    }
+    if kind == "batch.Job" && spec.value["manualSelector"] != true {
+        for why in value_problems(text(name.value)) {
+            mistakes.add(&name, &format!("the name becomes a label, and {why}"));
+        }
     }
     mistakes.pod(&template.get("spec"), items(&spec.value["volumeClaimTemplates"]));
     mistakes.quantities(&spec, schema.field("spec"));

@@ -4,10 +4,13 @@ use super::{NAME_FIELDS, Schema, items, join, pattern};
 use crate::status::Cause;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use regex_lite::Regex;
-use serde_json::Value;
+use serde_json::{Number, Value};
 use std::collections::BTreeSet;
 use std::net::Ipv6Addr;
 use std::sync::LazyLock;
+
+/// The largest float that a real server takes for an integer: 2^53 - 1.
+const MAX_EXACT_FLOAT: f64 = 9_007_199_254_740_991.0;
 
 /// Adds the violations of `schema` in `value` to `causes`. As on a real server, a part that equals its `old` value is
 /// accepted.
@@ -63,11 +66,43 @@ pub(crate) fn check_names(object: &Value, old: Option<&Value>, schema: Schema<'_
     }
 }
 
+/// The violations by nulls in an applied custom resource. A real server drops such nulls from every other write.
+pub(crate) fn applied_nulls(object: &Value, old: Option<&Value>, schema: Schema<'_>) -> Vec<Cause> {
+    let mut applied = Vec::new();
+    find_nulls(object, schema, "", &mut applied);
+    // `Server::put` can store a null, which a real server would not have.
+    let mut stored = Vec::new();
+    find_nulls(old.unwrap_or(&Value::Null), schema, "", &mut stored);
+    applied.retain(|cause| !stored.contains(cause));
+    applied
+}
+
+/// Adds the violations by the fields below `value` that are null and have no default.
+fn find_nulls(value: &Value, schema: Schema<'_>, path: &str, causes: &mut Vec<Cause>) {
+    for (at, item) in items(value).iter().enumerate() {
+        find_nulls(item, schema.items(), &format!("{path}[{at}]"), causes);
+    }
+    let fields = value.as_object().into_iter().flatten();
+    for (name, value) in fields.filter(|(name, _)| !(path.is_empty() && *name == "metadata")) {
+        let schema = schema.field(name);
+        if value.is_null() && schema.0.get("default").is_none() {
+            check(value, None, schema, &join(path, name), causes);
+        } else {
+            find_nulls(value, schema, &join(path, name), causes);
+        }
+    }
+}
+
+/// A real server decodes a number that does not fit an `i64` as a float.
+fn is_integer(number: &Number) -> bool {
+    number.is_i64() || number.as_f64().is_some_and(|float| float.fract() == 0.0 && float.abs() <= MAX_EXACT_FLOAT)
+}
+
 fn type_name(value: &Value) -> &'static str {
     match value {
         Value::Null => "null",
         Value::Bool(_) => "boolean",
-        Value::Number(number) if number.as_f64().is_some_and(|number| number.fract() == 0.0) => "integer",
+        Value::Number(number) if is_integer(number) => "integer",
         Value::Number(_) => "number",
         Value::String(_) => "string",
         Value::Array(_) => "array",

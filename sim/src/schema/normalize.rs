@@ -14,7 +14,13 @@ pub(crate) fn prune(value: &mut Value, schema: Schema<'_>, path: &str, keep_unkn
                 unknown.push(join(path, name));
                 return keep_unknown;
             }
+            let is_common = matches!(name.as_str(), "apiVersion" | "kind" | "metadata")
+                && schema.flag("x-kubernetes-embedded-resource");
             let schema = schema.field(name);
+            // `additionalProperties: true` allows this field, but declares none below it.
+            if schema.0.is_boolean() && !is_common && !keep_unknown {
+                empty_objects(value, &join(path, name), unknown);
+            }
             if !schema.0.is_object() {
                 return true;
             }
@@ -24,6 +30,18 @@ pub(crate) fn prune(value: &mut Value, schema: Schema<'_>, path: &str, keep_unkn
     } else if let Value::Array(items) = value {
         for (at, item) in items.iter_mut().enumerate() {
             prune(item, schema.items(), &format!("{path}[{at}]"), keep_unknown, unknown);
+        }
+    }
+}
+
+/// Removes the fields of an object, or of the objects in a list, and adds their paths to `unknown`.
+fn empty_objects(value: &mut Value, path: &str, unknown: &mut Vec<String>) {
+    if let Value::Object(fields) = value {
+        unknown.extend(fields.keys().map(|name| join(path, name)));
+        fields.clear();
+    } else if let Value::Array(items) = value {
+        for (at, item) in items.iter_mut().enumerate() {
+            empty_objects(item, &format!("{path}[{at}]"), unknown);
         }
     }
 }

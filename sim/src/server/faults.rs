@@ -29,7 +29,8 @@ impl Server {
     }
 
     /// How many more requests the rules will affect, not counting [`always`](Fault::always) rules. Assert that it is 0
-    /// to be sure that a test's faults happened.
+    /// to be sure that a test's faults happened. A rule without a [`resource`](Fault::resource) may have been used up by a
+    /// Lease or an Event.
     pub fn pending_faults(&self) -> u64 {
         self.faults.pending()
     }

@@ -93,7 +93,9 @@ impl Server {
         let mut causes = Vec::new();
         prune(&mut pruned, table.shape.schema(), "", true, &mut Vec::new());
         check(&pruned, None, table.shape.schema(), "", &mut causes);
-        if let Some(why) = causes.iter().find_map(Cause::type_error) {
+        // A custom resource has one type for all numbers here. The later validation rejects one that is not an integer.
+        let is_left_to_validation = |why: &str| table.shape.custom && why.ends_with(r#"integer: "number""#);
+        if let Some(why) = causes.iter().filter_map(Cause::type_error).find(|why| !is_left_to_validation(why)) {
             return Err(untyped(&config, why));
         }
         if target.table == self.crds() {

@@ -3,13 +3,14 @@
 
 use super::Server;
 use super::route::Target;
+use super::subresource::check_scale_paths;
 use crate::definition;
 use crate::kinds;
 use crate::message::HttpRequest;
 use crate::object::{Draft, StoredObject};
 use crate::patch::fields::Changes;
 use crate::patch::managers::{Manager, Managers};
-use crate::schema::check::{check, check_names};
+use crate::schema::check::{applied_nulls, check, check_names};
 use crate::schema::normalize::{fill_defaults, prune, rewrite_quantities};
 use crate::schema::{Schema, take};
 use crate::status::{Cause, Named, Status};
@@ -125,6 +126,8 @@ impl Server {
         let schema = table.shape.schema();
         let manager = options.manager(false);
         let anonymous = options.manager.is_empty();
+        let checks_nulls = shape.custom && options.applied.is_some();
+        let nulls = if checks_nulls { applied_nulls(&original, old, schema) } else { Vec::new() };
         let inherits = sent_managed.is_null() || !options.subresource.is_empty();
         let managers = options.applied.unwrap_or_else(|| {
             let mut managers = Managers::decode(if inherits { &old_managed } else { &sent_managed });
@@ -143,7 +146,7 @@ impl Server {
             "core.Namespace" => kinds::complete_namespace(&mut new, old),
             _ => {}
         }
-        let doubts = self.validate(target, &new, old)?;
+        let doubts = self.validate(target, &new, old, nulls)?;
 
         // Timestamps of managers alone do not make a new version.
         let unchanged = old == Some(&new) && managers.same_owners(&Managers::decode(&old_managed));
@@ -188,6 +191,10 @@ impl Server {
             unknown
         };
         let mut unknown = normalize(new);
+        if shape.custom && options.applied.is_some() {
+            // An apply has rejected its unknown fields, except those below `additionalProperties: true`. They go silently.
+            unknown.clear();
+        }
         if target.table == self.crds() && !target.is_status() {
             let misfits = definition::fields::prune(new);
             if let Some(why) = misfits.mistyped {
@@ -226,13 +233,26 @@ impl Server {
     }
 
     /// Returns warnings for the author of a test, about what is accepted here and may not be in a cluster.
-    fn validate(&self, target: &Target, new: &Value, old: Option<&Value>) -> Result<Vec<String>, Status> {
+    /// `nulls` are the violations by the nulls that were pruned from `new`.
+    fn validate(
+        &self,
+        target: &Target,
+        new: &Value,
+        old: Option<&Value>,
+        nulls: Vec<Cause>,
+    ) -> Result<Vec<String>, Status> {
         let shape = &self.tables[target.table].shape;
         let mut causes = Vec::new();
         check(new, old, shape.schema(), "", &mut causes);
         let mut doubts = Vec::new();
         if shape.custom {
+            // A required field that was null is not reported as missing too.
+            causes.retain(|cause| nulls.iter().all(|null| null.field != cause.field));
+            causes.extend(nulls);
             check_names(new, old, shape.schema(), &mut causes);
+            if let Some(paths) = &shape.scale {
+                check_scale_paths(new, paths, target.is_status(), &mut causes);
+            }
             #[cfg(feature = "cel")]
             if shape.has_cel_rules && causes.is_empty() {
                 let verdict = crate::schema::cel::check(new, old, shape.schema());

@@ -92,9 +92,7 @@ impl Server {
             ("PUT", false, "" | "status") => self.update(&target, request, options),
             ("PATCH", false, "" | "status") => self.patch(&target, request, options),
             ("DELETE", false, "") => self.delete_one(&target, request),
-            ("GET", false, "scale") => {
-                Ok(Reply::Json { status: 200, text: self.scale_of(&target, self.find(&target)?.json())? })
-            }
+            ("GET", false, "scale") => self.get_scale(&target),
             ("PUT" | "PATCH", false, "scale") => self.write_scale(&target, request, options),
             ("POST", false, "eviction") => self.evict(&target, &request.body),
             _ => Err(Status::method_not_allowed()),

@@ -7,16 +7,30 @@ use super::write::Replace;
 use super::{Reply, Server};
 use crate::message::HttpRequest;
 use crate::schema::{Schema, text};
+use crate::shape::ScalePaths;
 use crate::status::{Cause, Named, Status};
 use crate::text::merge;
 use serde_json::{Value, json};
 
 impl Server {
+    /// Handles a GET of the `scale` subresource.
+    pub(super) fn get_scale(&self, target: &Target) -> Result<Reply, Status> {
+        let object = self.find(target)?;
+        let shape = &self.tables[target.table].shape;
+        let path = shape.scale.clone().unwrap_or_default().spec_replicas_path;
+        if shape.custom && value_at(&parse(object.json().as_bytes())?, &path).is_none() {
+            let why = format!("the spec replicas field {path:?} does not exist");
+            let status = Status::new(500, "InternalError", format!("Internal error occurred: {why}"));
+            return Err(status.with_causes(vec![Cause::new("", "", why)]));
+        }
+        Ok(Reply::Json { status: 200, text: self.scale_of(target, object.json())? })
+    }
+
     /// The `Scale` of an object.
-    pub(super) fn scale_of(&self, target: &Target, json: &str) -> Result<String, Status> {
+    fn scale_of(&self, target: &Target, json: &str) -> Result<String, Status> {
         let object = parse(json.as_bytes())?;
         let paths = self.tables[target.table].shape.scale.clone().unwrap_or_default();
-        let at = |path: &str| object.pointer(&path.replace('.', "/")).unwrap_or(&Value::Null);
+        let at = |path: &str| value_at(&object, path).unwrap_or(&Value::Null);
         let names = ["name", "namespace", "uid", "resourceVersion", "creationTimestamp"].into_iter();
         let metadata: Value = names.filter_map(|name| Some((name, object["metadata"].get(name)?.clone()))).collect();
         let mut scale = json!({"kind": "Scale", "apiVersion": "autoscaling/v1", "metadata": metadata, "spec": {}});
@@ -77,4 +91,26 @@ impl Server {
         let text = r#"{"kind":"Status","apiVersion":"v1","metadata":{},"status":"Success","code":201}"#.into();
         Ok(Reply::Json { status: 201, text })
     }
+}
+
+/// Adds the violations by the values that the `Scale` of a custom resource would show. Each of them may be absent.
+pub(super) fn check_scale_paths(object: &Value, paths: &ScalePaths, is_status_write: bool, causes: &mut Vec<Cause>) {
+    let spec_path = (!is_status_write).then_some(&paths.spec_replicas_path);
+    for path in spec_path.into_iter().chain([&paths.status_replicas_path]) {
+        let Some(count) = value_at(object, path) else { continue };
+        let why = match count.as_f64().filter(|count| count.fract() == 0.0) {
+            Some(count) if count > f64::from(i32::MAX) => format!("should be less than or equal to {}", i32::MAX),
+            Some(count) if count >= 0.0 => continue,
+            Some(_) | None => "should be a non-negative integer".into(),
+        };
+        causes.push(Cause::invalid(path.clone(), count, why));
+    }
+    if let Some(selector) = value_at(object, &paths.label_selector_path).filter(|it| !it.is_string()) {
+        causes.push(Cause::invalid(paths.label_selector_path.clone(), selector, "should be a string, such as app=web"));
+    }
+}
+
+/// The value at a path such as `.spec.replicas`. An empty path has none.
+fn value_at<'a>(object: &'a Value, path: &str) -> Option<&'a Value> {
+    path.strip_prefix('.')?.split('.').try_fold(object, |value, name| value.get(name))
 }

@@ -4,6 +4,7 @@
 //! has the objects themselves, and the others are views of it. A write to any of them is converted to the storage
 //! version, and from there to every view, all under one resource version.
 
+use super::prepare::parse;
 use super::{Server, WatchEnd, route};
 use crate::definition::Definition;
 use crate::kinds::{self, autoscaler};
@@ -79,7 +80,7 @@ impl Server {
 
     /// Serves exactly the versions of a new or changed definition. `previous` is its storage table so far.
     pub(super) fn serve_versions(&mut self, definition: Definition, previous: Option<usize>) {
-        let objects = previous.map(|at| Arc::clone(self.tables[at].objects())).unwrap_or_default();
+        let mut objects = previous.map(|at| Arc::clone(self.tables[at].objects())).unwrap_or_default();
         let mut unused = previous.map(|at| self.versions_of(at)).unwrap_or_default();
         let mut tables = Vec::new();
         for version in definition.versions {
@@ -116,6 +117,10 @@ impl Server {
             self.drop_table(at);
         }
         tables.retain(|&at| !self.tables[at].shape.needs_webhook);
+        if previous == Some(storage) {
+            self.hide_undeclared_fields(storage);
+            objects = Arc::clone(self.tables[storage].objects());
+        }
         for &at in tables.iter().filter(|&&at| Some(at) != previous) {
             let converted: Vec<_> = objects.values().map(|object| Arc::new(self.convert(object, at))).collect();
             self.tables[at].load(converted);
@@ -124,6 +129,29 @@ impl Server {
         if previous.is_some_and(|at| at != storage) && self.collector.is_some() {
             self.index_owners();
         }
+    }
+
+    /// Prunes the objects of a storage table by its changed schema, and keeps their versions. A real server does that at
+    /// each read, so a field that is declared again comes back, unless its object was written in between.
+    fn hide_undeclared_fields(&mut self, storage: usize) {
+        let table = &mut self.tables[storage];
+        let earlier = std::mem::take(&mut table.unpruned);
+        let mut shown = Vec::new();
+        for (key, object) in Arc::clone(table.objects()).iter() {
+            let written = earlier.get(key).filter(|it| it.version() == object.version()).unwrap_or(object);
+            let mut value = parse(written.json().as_bytes()).unwrap_or_default();
+            let mut unknown = Vec::new();
+            prune(&mut value, table.shape.schema(), "", false, &mut unknown);
+            let text = if unknown.is_empty() {
+                written.json().to_owned()
+            } else {
+                table.unpruned.insert(key.clone(), Arc::clone(written));
+                value.to_string()
+            };
+            let draft = Draft::read(&text).expect("stored objects are JSON");
+            shown.push(Arc::new(draft.finish(&table.shape, object.version())));
+        }
+        table.load(shown);
     }
 
     /// The tables of all versions of a resource, from that of its storage version.

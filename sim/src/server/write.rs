@@ -51,10 +51,11 @@ impl Server {
         Named { group: group.into(), kind: resource.kind.to_string(), name: target.name.clone() }
     }
 
-    /// Parses a request's object, and checks that it belongs to the target.
+    /// Parses a request's object, and checks that it belongs to the target. A cluster-scoped object loses its namespace.
     pub(super) fn read_draft<'a>(&self, target: &Target, text: &'a str) -> Result<Draft<'a>, Status> {
         let mut draft = self.read_typed(target, text)?;
-        if !draft.namespace.is_empty() && draft.namespace != target.namespace {
+        let is_namespaced = self.tables[target.table].resource.namespaced;
+        if is_namespaced && !draft.namespace.is_empty() && draft.namespace != target.namespace {
             return Err(Status::bad_request(
                 "the namespace of the provided object does not match the namespace sent on the request",
             ));

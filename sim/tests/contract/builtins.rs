@@ -105,3 +105,14 @@ fn reviews_fail_clearly_and_the_version_has_two_paths() {
     assert!(review.error().contains("selfsubjectaccessreviews is not simulated"));
     assert_eq!(["/version", "/version/"].map(|path| world.get(path).json()["minor"].clone()), ["36", "36"]);
 }
+
+#[test]
+fn a_cluster_scoped_object_loses_its_namespace() {
+    let mut world = cluster();
+    let body = r#"{"metadata": {"name": "a", "namespace": "other"}}"#;
+    for (method, path) in [("POST", "/api/v1/nodes"), ("PUT", "/api/v1/nodes/a"), ("PATCH", "/api/v1/nodes/a")] {
+        let response = world.send(method, path, body);
+        assert_eq!([response.meta("name"), response.meta("namespace")], [json!("a"), json!(null)], "{method}");
+    }
+    assert_eq!(world.send("POST", CM, body).status, 400);
+}

@@ -10,6 +10,7 @@ mod garbage;
 mod list;
 mod model;
 mod odd;
+mod schemas;
 #[cfg(feature = "serve")]
 mod served;
 mod support;

@@ -192,7 +192,15 @@ fn flatten(value: &Value, path: &str, out: &mut Fields) {
             if matches!(path.rsplit('.').next(), Some("conditions" | "finalizers" | "ownerReferences")) {
                 items.sort_by_key(|&item| [item, &item["type"], &item["kind"], &item["name"]].map(Value::as_str));
             }
-            items.into_iter().enumerate().for_each(|(at, item)| flatten(item, &format!("{path}[{at}]"), out));
+            for (at, item) in items.into_iter().enumerate() {
+                let path = format!("{path}[{at}]");
+                let known = out.len();
+                flatten(item, &path, out);
+                // An empty item has a meaning: as a rule of a NetworkPolicy, it allows everything.
+                if item.is_object() && out.len() == known {
+                    out.insert(path, "{}".into());
+                }
+            }
         }
         Value::Null => {}
         Value::Bool(_) | Value::Number(_) | Value::String(_) => _ = out.insert(path.into(), value.to_string()),

@@ -267,3 +267,18 @@ fn heavy_old_child_may_stay_until_its_successor_is_ready() {
     only_finding(explorer(false), "history/2", "configmaps default/v1", "it exists");
     _ = passes_downtime(explorer(true));
 }
+
+#[test]
+fn a_leftover_empty_item_of_a_list_is_found() {
+    const POLICIES: Resource = Resource::namespaced("networking.k8s.io", "v1", "networkpolicies", "NetworkPolicy");
+    let explorer = |spec_of_v2: Value| {
+        let reconcile = move |site: &Site| {
+            let spec = if site.image() == "v1" { json!({"ingress": [{}]}) } else { spec_of_v2.clone() };
+            site.put(POLICIES, "a", json!({"spec": spec}))
+        };
+        explorer(POLICIES, reconcile).step("upgrade", image("v2"))
+    };
+    let report = explorer(json!({})).replay("restart/0").unwrap();
+    found(&report, "history/2", "networkpolicies.networking.k8s.io default/a", "spec.ingress[0] is {}");
+    passes_fault(explorer(json!({"ingress": []})), "restart/0");
+}

@@ -57,8 +57,8 @@ enum Shown {
     Owners,
     Metadata,
     Name,
-    /// Of an error, only the status code and the fields that it names.
-    Causes,
+    /// Of an error, only the status code and the first field that it names.
+    Cause,
 }
 
 fn row(name: &'static str, ask: &'static str) -> Row {
@@ -91,8 +91,8 @@ impl Row {
         self
     }
 
-    fn only_causes(mut self) -> Self {
-        self.shown = Shown::Causes;
+    fn only_cause(mut self) -> Self {
+        self.shown = Shown::Cause;
         self
     }
 
@@ -528,9 +528,8 @@ impl Side<'_> {
                 value["owners"][key.join(" ")] = entry["fieldsV1"].clone();
             }
         }
-        if matches!(row.shown, Shown::Causes) {
-            let causes = value["body"]["details"]["causes"].as_array().into_iter().flatten();
-            value["body"] = causes.map(|cause| cause["field"].clone()).collect();
+        if matches!(row.shown, Shown::Cause) {
+            value["body"] = answer.json()["details"]["causes"][0]["field"].clone();
         }
         strip(&mut value, row.shown);
         value
@@ -611,7 +610,7 @@ fn strip(value: &mut Value, shown: Shown) {
     match value {
         Value::Object(fields) => {
             match (fields.get("metadata").filter(|metadata| metadata.get("name").is_some()), shown) {
-                (_, Shown::All | Shown::Owners | Shown::Causes) => {}
+                (_, Shown::All | Shown::Owners | Shown::Cause) => {}
                 (Some(metadata), Shown::Metadata) => *value = metadata.clone(),
                 (Some(metadata), Shown::Name) => *value = metadata["name"].clone(),
                 (None, _) => fields.values_mut().for_each(|field| strip(field, shown)),

@@ -66,8 +66,8 @@ fn nulls() -> Vec<Row> {
         send("null, for an integer or string", APPLY, json!({"port": null})),
         send("null, where it is allowed", APPLY, allowed),
         send("null, for a stored value", APPLY, json!({"text": null})),
-        send("null, for a stored object", APPLY, json!({"inner": null})).only_causes(),
-        send("null, in the status", APPLY_STATUS, json!({"text": null})).only_causes(),
+        send("null, for a stored object", APPLY, json!({"inner": null})).only_cause(),
+        send("null, in the status", APPLY_STATUS, json!({"text": null})).only_cause(),
         send("null, left out", APPLY, json!({"text": "t"})),
     ]
 }
@@ -75,8 +75,8 @@ fn nulls() -> Vec<Row> {
 fn integers() -> Vec<Row> {
     vec![
         send("integer, largest", CREATE, json!({"hash": i64::MAX})),
-        send("integer, too large", CREATE, json!({"hash": 1_u64 << 63})).only_causes(),
-        send("integer, too large in an apply", APPLY_STATUS, json!({"hash": u64::MAX})).only_causes(),
+        send("integer, too large", CREATE, json!({"hash": 1_u64 << 63})).only_cause(),
+        send("integer, too large in an apply", APPLY_STATUS, json!({"hash": u64::MAX})).only_cause(),
     ]
 }
 
@@ -85,8 +85,8 @@ fn scale() -> Vec<Row> {
         row("scale paths, no count", "GET {k}/a/scale"),
         send("scale paths, negative", CREATE, json!({"replicas": -1})),
         send("scale paths, too large", CREATE, json!({"replicas": 1_u32 << 31})),
-        send("scale paths, null", CREATE, json!({"replicas": null})).only_causes(),
-        send("scale paths, selector object", CREATE, json!({"selector": {"matchLabels": {"a": "b"}}})).only_causes(),
+        send("scale paths, null", CREATE, json!({"replicas": null})).only_cause(),
+        send("scale paths, selector object", CREATE, json!({"selector": {"matchLabels": {"a": "b"}}})).only_cause(),
         send("scale paths, negative status", APPLY_STATUS, json!({"replicas": -1})),
         send("scale paths, valid", APPLY, json!({"replicas": 0, "selector": "a=b"})),
         row("scale paths, get", "GET {k}/a/scale"),
@@ -116,9 +116,7 @@ fn removed_field() -> Vec<Row> {
         redefine("removed field, remove", reduced),
         row("removed field, noticed", "GONE {k}/a/status"),
         row("removed field, get", "GET {k}/a"),
-        row("removed field, strict", "PATCH {k}/a?fieldValidation=Strict")
-            .body(r#"{"spec": {"text": "t"}}"#)
-            .only_names(),
+        row("removed field, warning", "PATCH {k}/a?dryRun=All").body(r#"{"spec": {"text": "t"}}"#).with_owners(),
         redefine("removed field, declare again", version()),
         row("removed field, noticed again", "ESTABLISHED {k}/a/status"),
         row("removed field, back", "GET {k}/a"),

@@ -27,11 +27,13 @@ mod fixtures;
 mod informer_shards;
 mod manager;
 mod namespaces;
+mod nulls;
 mod outage;
 mod plan;
 mod projection;
 mod projection_routes;
 mod readiness;
+mod related_shards;
 mod stop;
 mod validation;
 

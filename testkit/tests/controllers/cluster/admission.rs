@@ -12,6 +12,7 @@ pub(super) fn check(cluster: &Cluster) {
     names_and_patterns_are_checked(cluster);
     replicas_have_their_default(cluster);
     template_mistakes_are_reported(cluster);
+    job_mistakes_are_reported(cluster);
 }
 
 /// The CRD of the kind `Thing`.
@@ -104,6 +105,40 @@ fn template_mistakes_are_reported(cluster: &Cluster) {
         };
         assert_eq!(complaints.len(), usize::from(verdict == "bad"), "{line}: {complaints:?}");
         assert!(is_real || complaints.iter().all(|warning| warning.contains(field)), "{line}: {complaints:?}");
+    }
+}
+
+fn job_mistakes_are_reported(cluster: &Cluster) {
+    let is_real = cluster.kubeconfig().is_ok();
+    let job = |name: &str, policy: Option<&str>| {
+        let mut job = named(name, object("Job"));
+        job["spec"]["template"]["spec"]["restartPolicy"] = policy.into();
+        job
+    };
+    let cron_job = |name: &str, policy| {
+        let spec = json!({"schedule": "0 0 1 1 *", "jobTemplate": {"spec": job(name, policy)["spec"]}});
+        named(name, json!({"apiVersion": "batch/v1", "kind": "CronJob", "spec": spec}))
+    };
+    let mut manual = job(&"m".repeat(64), Some("Never"));
+    manual["spec"]["manualSelector"] = true.into();
+    manual["spec"]["selector"] = json!({"matchLabels": {"app": "manual"}});
+    manual["spec"]["template"]["metadata"] = json!({"labels": {"app": "manual"}});
+    for (object, mistake) in [
+        (job(&"j".repeat(63), Some("OnFailure")), None),
+        (job(&"j".repeat(64), Some("Never")), Some("63")),
+        (manual, None),
+        (job("no-policy", None), Some("restartPolicy")),
+        (job("always", Some("Always")), Some("restartPolicy")),
+        (cron_job("never", Some("Never")), None),
+        (cron_job("no-policy", None), Some("restartPolicy")),
+    ] {
+        let plural = if object["kind"] == "Job" { "jobs" } else { "cronjobs" };
+        let complaints = match is_real {
+            true => Vec::from_iter(cluster.apply(&object.to_string()).err().map(|error| error.to_string())),
+            false => warnings(cluster, &format!("/apis/batch/v1/namespaces/default/{plural}"), &object),
+        };
+        assert_eq!(complaints.len(), usize::from(mistake.is_some()), "{object}: {complaints:?}");
+        assert!(complaints.iter().zip(mistake).all(|(text, mistake)| text.contains(mistake)), "{complaints:?}");
     }
 }
 

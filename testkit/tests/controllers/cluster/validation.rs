@@ -14,6 +14,7 @@ on_both_servers!(invalid_changes_are_refused_and_handled);
 fn invalid_changes_are_refused_and_handled(cluster: Cluster) {
     a_job_is_recreated_and_a_strategy_is_repaired(&cluster);
     each_patch_gets_its_verdict(&cluster);
+    super::nulls::check(&cluster);
     super::admission::check(&cluster);
 }
 

@@ -8,7 +8,7 @@ pub use crate::api::tracked_write::{WriteCallback, WriteOutcome, WriteTarget};
 pub use crate::controller::calls::{apply_child, delete_children, may_roll_out, prune_children, set_status};
 pub use crate::controller::context::context_controller;
 pub use crate::controller::context::{context_client, context_events, live_object, with_context_client};
-pub use crate::controller::failing_keys::{FailingKey, failing_keys};
+pub use crate::controller::failing_keys::{FailingKey, failing_keys, throttled_keys};
 pub use crate::controller::fetch::fetch;
 pub use crate::controller::reconciler::{Functions, UserFunction};
 pub use crate::controller::related::confine;

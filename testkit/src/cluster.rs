@@ -306,6 +306,9 @@ impl Cluster {
 
     /// How many more requests the fault rules will affect. An [`always`](Fault::always) rule counts as one until it has
     /// affected a request. Assert that this is 0 to be sure that a test's faults happened.
+    ///
+    /// Leases, Events and the requests of informers use up faults too. So name the [resource](Fault::resource), and wait until
+    /// idle before you inject.
     pub fn pending_faults(&self) -> u64 {
         match &self.backend {
             Backend::Simulated(_) => self.server(|server| server.outstanding_faults()),

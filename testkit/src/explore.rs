@@ -66,10 +66,10 @@ use std::time::Duration;
 ///
 /// | Id | What must hold | Typical bug |
 /// |---|---|---|
-/// | `clean` | Nothing panics, the writes end (`max_writes`), and no key fails after the last step or until it is deleted. `.expect_failure("default/invalid")` allows keys. | a status write that triggers itself |
+/// | `clean` | Nothing panics, the writes end (`max_writes`) without being slowed down as a status loop, and no key fails after the last step or until it is deleted. `.expect_failure("default/invalid")` allows keys. | a status write that triggers itself |
 /// | `restart/STEP` | A restart or one more reconcile changes nothing. A requeue of up to 200 s counts as polling; a longer one does not hide a missed change. | an untracked read, a missing `owns`, a time in a child, two parents that write one object |
 /// | `repeat/STEP` | The runs agree on which objects exist, on deletes, and on the order of a child's lists. | a list from a `HashMap` |
-/// | `history/STEP` | The state is the one that the test's objects and edits give when created afresh. No child is deleted because a named input is late, and the last deletion ends. | no `prune_children`, a condition that is never cleared |
+/// | `history/STEP` | The state is the one that the test's objects and edits give when created afresh, and that causes no panic. No child is deleted because a named input is late, and the last deletion ends. | no `prune_children`, a condition that is never cleared |
 /// | `warning/STEP` | The server sends no warning. | a status field that the CRD prunes |
 ///
 /// A difference from the fresh state is a finding if the value was right for earlier inputs and stayed, or was lost. It is intended
@@ -81,6 +81,9 @@ use std::time::Duration;
 /// - in a controller that never prunes, the children of a parent that seems to wait: an object that it reads has gone missing, it
 ///   has begun to poll, it has a field like `paused`, or its spec gives no child afresh;
 /// - whatever waits for a workload to become ready, except `Ready`, `Available` and `status.ready`.
+///
+/// A panic of the fresh run is only listed in `report.masked` if the workload may have state outside the cluster: it has
+/// `before_each_run`, or a step that writes nothing.
 ///
 /// # Faults
 ///
@@ -96,6 +99,9 @@ use std::time::Duration;
 /// | `stale/STEP/RESOURCE/N` | the controller restarts with one cache N changes behind; not for a manager that waits for fresh caches |
 /// | `failover/STEP/RESOURCE/N` | with leader election, a standby with such a cache takes over instead |
 /// | `missed/FIRST/LAST`, `down/FIRST/LAST` | the watches miss one or two steps, or the controller is not running |
+///
+/// A crash refuses the controller's requests, but lets a running reconcile end. Its error handling and destructors can
+/// therefore clean up state outside the cluster, which a killed process would leak.
 ///
 /// A run with a fault is a finding if, compared with the runs without:
 ///
@@ -255,6 +261,9 @@ impl<F: AnyFactory> Explorer<F> {
 
     /// Runs the checks that need no fault, and then tries only the fault with this [id](Finding::id). It happens at the same
     /// point of the workload; the scheduling of threads is not replayed.
+    ///
+    /// If the fault does not happen, as when the step has fewer writes, the report is clean and lists the id in
+    /// [`Report::inapplicable`]. So assert that [`Report::runs`] is 1.
     ///
     /// # Errors
     ///

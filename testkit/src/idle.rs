@@ -9,12 +9,12 @@ mod observer;
 use crate::cluster::{Backend, Cluster};
 use crate::error::Error;
 use crate::operator::check_declared;
-use crate::panics;
+use crate::panics::{self, Panic};
 use crate::real::Activity;
 use crate::unblock::unblock;
 use informer_core::Resource;
 use informer_core::time::Time;
-use informer_runtime::__private::{failing_keys, is_sharded};
+use informer_runtime::__private::{FailingKey, failing_keys, is_sharded};
 use informer_runtime::controller::ControllerCore;
 use informer_runtime::factory::FactoryCore;
 use informer_runtime::testing::{self, AnyFactory, Probe, Progress};
@@ -51,6 +51,9 @@ pub struct Idle {
     /// and on a real server the requests that RBAC has denied since then.
     pub problems: Vec<String>,
     pub(crate) watched: Vec<Resource>,
+    /// The failing keys and the panics of `problems`. Only [`Cluster::wait`] sets them.
+    pub(crate) failing: Vec<FailingKey>,
+    pub(crate) panics: Vec<Panic>,
 }
 
 impl Cluster {
@@ -115,11 +118,13 @@ impl Cluster {
         let mut idle = Wait::new(self, factory, Some(factory.clock().now())).run(Timers::All, give_up)?;
         self.script().end_step();
         check_declared(factory)?;
-        let failing = testing::with_shards(factory, failing_keys);
-        for panic in panics::take(factory) {
+        idle.failing = testing::with_shards(factory, failing_keys);
+        idle.panics = panics::take(factory);
+        for panic in &idle.panics {
             let site = &panic.site;
             let is_listed = site.handler.is_none()
-                && failing
+                && idle
+                    .failing
                     .iter()
                     .any(|it| it.panicked && it.resource == site.resource && site.key.as_ref() == Some(&it.key));
             let subject = site.key.as_ref().map_or(&*site.resource, |key| key.as_str());
@@ -200,7 +205,8 @@ impl<'a> Wait<'a> {
                 continue;
             }
             let problems = controllers.iter().flat_map(|(controller, _)| controller.problems(100));
-            return Ok(Idle { problems: problems.map(|it| format!("{}: {}", it.key, it.message)).collect(), watched });
+            let problems = problems.map(|it| format!("{}: {}", it.key, it.message)).collect();
+            return Ok(Idle { problems, watched, ..Idle::default() });
         }
         Ok(Idle::default())
     }

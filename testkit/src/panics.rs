@@ -6,7 +6,7 @@ use informer_runtime::testing;
 use std::any::Any;
 use std::fmt;
 
-#[derive(Clone)]
+#[derive(Clone, Debug)]
 pub(crate) struct Panic {
     pub(crate) site: PanicSite,
     text: String,

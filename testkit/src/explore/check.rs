@@ -5,16 +5,20 @@ use super::plan::Plan;
 use super::replica::{self, Replica};
 use super::report::{Finding, Report};
 use super::restart::{self, Repetition};
-use super::rules::Rules;
+use super::rules::{PANIC_CAUSE, Rules, object_id, panic_object_id};
 use super::run::{Step, Workload};
 use super::search::Search;
 use super::warnings;
 use crate::cluster::Cluster;
 use crate::error::{BoxError, Error};
+use crate::idle::Idle;
+use crate::panics::Panic;
 use crate::script::{Change, MAX_CHANGES};
 use informer_core::controller::Verdict;
 use informer_runtime::__private::last_reconciles;
 use informer_runtime::testing::AnyFactory;
+
+const FAILURE_CAUSE: &str = "the controller had missed a change, or relies on what it keeps in memory";
 
 impl Cluster {
     /// Runs the checks of the [`Explorer`](crate::Explorer) that need no fault. Call it at the end of a test.
@@ -24,6 +28,10 @@ impl Cluster {
     /// It waits until the controllers of `factory` are idle, and stops them. `start` sets them up again on a new factory,
     /// as for [`Explorer::new`](crate::Explorer::new). The report has a finding if:
     ///
+    /// - the controller has panicked since the test's last wait, or panics after the restart;
+    /// - a key fails after the restart. If any key was failing before it, or a fault is [pending](Self::pending_faults), the
+    ///   test may have caused that, and the key is only listed in [`Report::masked`];
+    /// - a status keeps running its reconciler, as one with the current time does;
     /// - a restart changes an object, because the controller had missed a change or does not derive it from its inputs;
     /// - the state differs from the one that the same inputs give afresh, as when a child is never pruned;
     /// - the server has sent a warning to a client, as for a field that the CRD prunes.
@@ -43,33 +51,50 @@ impl Cluster {
         factory: &F,
         start: impl Fn(&F) -> Result<R, BoxError> + 'static,
     ) -> Result<Report, Error> {
-        self.wait_idle(factory)?;
+        let before = self.wait_idle(factory)?;
+        let may_fail = !before.failing.is_empty() || self.pending_faults() > 0;
         replica::stop(factory.core(), self.timeout)?;
         let mut workload = Workload::new(Box::new(move |factory, timeout| Replica::plain(factory, &start, timeout)));
         workload.timeout = self.timeout;
         workload.max_writes = self.max_writes;
 
-        let restarted = self.restart_in_place(&workload)?.judge(|_| false);
+        let (repetition, after) = self.restart_in_place(&workload)?;
         let mut report = self.repeat_on_simulators(workload)?;
-        let warned = self.take_warnings().into_iter().map(|warning| ("warning", warnings::difference(&warning)));
-        for (id, difference) in restarted.map(|it| ("restart", it)).into_iter().chain(warned) {
-            let Difference { field_ref: (object, _), how, cause, .. } = difference;
+        let mut found = Vec::new();
+        found.extend(before.panics.iter().map(|panic| ("clean", panic_difference(panic))));
+        found.extend(after.panics.iter().map(|panic| ("restart", panic_difference(panic))));
+        for failing in &after.failing {
+            let how = format!("its reconcile fails after a restart: {}", failing.message);
+            if may_fail {
+                report.masked.push(format!("{}: {how}", object_id(failing)));
+            } else {
+                found.push(("restart", Difference::new(&object_id(failing), how).because(FAILURE_CAUSE)));
+            }
+        }
+        found.extend(repetition.judge(|_| false).map(|difference| ("restart", difference)));
+        found.extend(self.take_warnings().iter().map(|warning| ("warning", warnings::difference(warning))));
+        for (id, Difference { field_ref: (object, _), how, cause, .. }) in found {
             report.add(Finding::new(id.into(), Plan::CLEAN.describe(|_| ""), cause.unwrap_or_default(), object, how));
         }
         Ok(report)
     }
 
-    fn restart_in_place<F: AnyFactory>(&self, workload: &Workload<F>) -> Result<Repetition, Error> {
+    /// Also returns the panics of all restarts, and the keys that fail after the last one.
+    fn restart_in_place<F: AnyFactory>(&self, workload: &Workload<F>) -> Result<(Repetition, Idle), Error> {
         let mut is_periodic = false;
+        let mut after = Idle::default();
         let snapshots = restart::observe(self.snapshot()?, 1, || {
             let replica = (workload.start)(self.factory()?, self.timeout)?;
             let idle = self.wait(replica.core(), || false);
             is_periodic |=
                 last_reconciles(replica.core()).iter().any(|it| matches!(it.verdict, Verdict::RequeueAfter(_)));
-            replica.stop()?;
-            idle.and_then(|_| self.snapshot())
+            let late_panics = replica.stop()?;
+            let idle = idle?;
+            after.failing = idle.failing;
+            after.panics.extend(idle.panics.into_iter().chain(late_panics));
+            self.snapshot()
         })?;
-        Ok(Repetition { trigger: "a restart", snapshots, suspect: None, is_periodic })
+        Ok((Repetition { trigger: "a restart", snapshots, suspect: None, is_periodic }, after))
     }
 
     fn repeat_on_simulators<F: AnyFactory>(&self, mut workload: Workload<F>) -> Result<Report, Error> {
@@ -87,7 +112,7 @@ impl Cluster {
             let name = changes.iter().map(Change::to_string).collect::<Vec<_>>().join(", ");
             workload.steps.push((name, as_step(changes)));
         }
-        // The test sees failures in the results of its waits, and the warnings are those of its own server.
+        // Failures, panics and warnings count only on the test's own cluster, since the simulators lack its other setup.
         let rules = Rules {
             expected_failures: vec![String::new()],
             skipped: vec!["warning/".into()],
@@ -99,6 +124,10 @@ impl Cluster {
             result => result,
         }
     }
+}
+
+fn panic_difference(panic: &Panic) -> Difference {
+    Difference::new(&panic_object_id(panic), panic.to_string()).because(PANIC_CAUSE)
 }
 
 fn as_step(changes: Vec<Change>) -> Step {

@@ -8,18 +8,21 @@ use crate::objects::{items, key_of};
 use crate::state::Fields;
 use informer_core::controller::Verdict;
 
-/// A child that was deleted while an object that its parent names was missing, and that came back with that object.
-pub(super) fn premature(run: &[Outcome]) -> Option<(usize, Difference)> {
-    (1..run.len()).find_map(|step| {
+/// Each child that was deleted while an object that its parent names was missing, and that came back with that object.
+pub(super) fn premature(run: &[Outcome]) -> impl Iterator<Item = (usize, Difference)> {
+    (1..run.len()).flat_map(move |step| {
         let now = &run[step];
-        let mut deleted = now.deleted.keys().filter(|&child| {
+        let deleted = now.deleted.keys().filter(|&child| {
             now.children.contains(child) && !now.state.contains_key(child) && !now.deleted_by_others.contains(child)
         });
-        let (child, input) = deleted.find_map(|child| Some((child, awaited_input(&run[step - 1..], child)?)))?;
-        let how = format!("it was deleted while {input} was missing, and was created again once that existed");
-        let cause =
-            format!("the reconciler deletes a child because {input} is missing; return early, or use `cx.skip_child`");
-        Some((step, Difference::new(child, how).because(cause)))
+        deleted.filter_map(move |child| {
+            let input = awaited_input(&run[step - 1..], child)?;
+            let how = format!("it was deleted while {input} was missing, and was created again once that existed");
+            let cause = format!(
+                "the reconciler deletes a child because {input} is missing; return early, or use `cx.skip_child`"
+            );
+            Some((step, Difference::new(child, how).because(cause)))
+        })
     })
 }
 

@@ -50,6 +50,8 @@ pub(super) struct Outcome {
     /// The number of changes of each watched resource.
     pub(super) changes: BTreeMap<String, usize>,
     pub(super) failing: Vec<FailingKey>,
+    /// The parents whose status keeps running their reconciler, which the library slows down.
+    pub(super) throttled: Vec<String>,
     /// Those of the whole run so far.
     pub(super) panics: Vec<Panic>,
     /// The objects whose deletion the test or the garbage collector began, as `resource key`.

@@ -84,6 +84,7 @@ impl<F: AnyFactory> Check<'_, F> {
         }
         let mut run = FreshRun::start(self.workload, &seen.inputs, SEEDS[0])?;
         let fresh = run.outcome();
+        self.check_panics(step, &fresh);
         let mut view = self.view(&fresh);
         if let Some(restated) = run.restate_conditions()? {
             view.keep_conditions_of(&View::new(&restated, |_| false));
@@ -110,6 +111,19 @@ impl<F: AnyFactory> Check<'_, F> {
             self.confirm(&point, suspects, &mut dependence)?;
         }
         Ok(dependence)
+    }
+
+    /// A failure of the fresh run is tolerated, but a panic is not.
+    fn check_panics(&mut self, step: usize, fresh: &Outcome) {
+        let Some(panic) = self.baseline.rules.panic(fresh) else { return };
+        let how = format!("when the same inputs are created afresh, {}", panic.how);
+        // A fake of an external system may panic because no step has prepared it.
+        let acts_outside = self.baseline.runs[0][1..].iter().any(|it| it.written_by_test.is_empty());
+        if acts_outside || !self.workload.resets.is_empty() {
+            self.result.masked.insert(format!("{}: {how}", panic.field_ref.0));
+        } else {
+            self.result.leftovers.push((step, Difference { how, ..panic }));
+        }
     }
 
     fn view(&self, outcome: &Outcome) -> View {

@@ -5,6 +5,8 @@ use super::history::Outcome;
 use crate::panics::Panic;
 use informer_runtime::__private::FailingKey;
 
+pub(super) const PANIC_CAUSE: &str = "the controller panics";
+
 #[derive(Default)]
 pub(super) struct Rules {
     /// Prefixes of ids and paths.
@@ -28,8 +30,14 @@ impl Rules {
     }
 
     fn expects(&self, resource: &str, key: &str) -> bool {
-        let names = [key, key.strip_prefix("default/").unwrap_or(key), &format!("{resource} {key}")];
-        self.expected_failures.iter().any(|prefix| names.iter().any(|name| name.starts_with(prefix)))
+        let names = [key, key.strip_prefix("default/").unwrap_or(key)];
+        let object_id = format!("{resource} {key}");
+        let plural = resource.split('.').next().unwrap_or_default();
+        self.expected_failures.iter().any(|prefix| {
+            // The name `web` does not stand for all `websites`.
+            let has_resource = prefix.starts_with(plural) && object_id.starts_with(prefix);
+            has_resource || names.iter().any(|name| name.starts_with(prefix))
+        })
     }
 
     fn expects_failure(&self, failing: &FailingKey) -> bool {
@@ -43,10 +51,8 @@ impl Rules {
     /// The first panic that is not expected, whether or not its key has recovered.
     pub(super) fn panic(&self, outcome: &Outcome) -> Option<Difference> {
         let panic = outcome.panics.iter().find(|panic| !self.expects_panic(panic))?;
-        Some(
-            Difference::new(&panic_object_id(panic), format!("{panic} (see Explorer::expect_failure)"))
-                .because("the controller panics"),
-        )
+        let how = format!("{panic} (see Explorer::expect_failure)");
+        Some(Difference::new(&panic_object_id(panic), how).because(PANIC_CAUSE))
     }
 
     /// A key that should not fail. The deletion of its object must not hide that it was failing after the `previous` step.
@@ -78,10 +84,10 @@ impl Rules {
     }
 }
 
-fn object_id(failing: &FailingKey) -> String {
+pub(super) fn object_id(failing: &FailingKey) -> String {
     format!("{} {}", failing.resource, failing.key)
 }
 
-fn panic_object_id(Panic { site, .. }: &Panic) -> String {
+pub(super) fn panic_object_id(Panic { site, .. }: &Panic) -> String {
     site.key.as_ref().map_or_else(|| site.resource.clone(), |key| format!("{} {key}", site.resource))
 }

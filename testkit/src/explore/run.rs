@@ -15,7 +15,7 @@ use crate::panics::{self, Panic};
 use crate::state;
 use informer_core::Resource;
 use informer_core::controller::Verdict;
-use informer_runtime::__private::{Reconciled, failing_keys, last_reconciles, reconcile_again};
+use informer_runtime::__private::{Reconciled, failing_keys, last_reconciles, reconcile_again, throttled_keys};
 use informer_runtime::testing::AnyFactory;
 use informer_sim::__private::{Write, client_log};
 use informer_sim::{CallId, Fault, Input, Server};
@@ -195,6 +195,7 @@ impl<'a, F: AnyFactory> Run<'a, F> {
             self.panics.extend(panics::take(factory));
             self.has_reconciled |= factory.controllers().iter().any(|it| it.status().counts.reconciles > 0);
             outcome.failing = failing_keys(factory);
+            outcome.throttled = throttled_keys(factory);
             outcome.reconciles = last_reconciles(factory);
         }
         let reads = self.cluster.server(|server| client_log(server).take_reads());

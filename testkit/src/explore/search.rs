@@ -106,8 +106,10 @@ impl<'a, F: AnyFactory> Search<'a, F> {
             // Between steps, a key may fail while it waits for something.
             let may_fail = part.last + 1 < self.workload.steps.len();
             let failure = rules.panic(&outcome).or_else(|| rules.failure(&outcome, |_| may_fail, outcomes.last()));
+            let status_loop = status_loop(&outcome);
             outcomes.push(outcome);
-            failure.map_or(Verdict::Same, |failure| Verdict::Differs(self.with_first_failure(failure, &outcomes)))
+            let failure = failure.map(|failure| self.with_first_failure(failure, &outcomes));
+            failure.or(status_loop).map_or(Verdict::Same, Verdict::Differs)
         })?;
         self.report_warnings(&outcomes);
         self.is_baseline_wrong |= !played.findings.is_empty();
@@ -138,8 +140,11 @@ impl<'a, F: AnyFactory> Search<'a, F> {
 
     fn check_deletes(&mut self) -> Result<(), Error> {
         let run = &self.baseline.runs[0];
-        if let Some((step, difference)) = deletes::premature(run).or_else(|| deletes::unfinished(run)) {
-            self.report_step("history", step, difference);
+        let wrong: Vec<_> = deletes::premature(run).chain(deletes::unfinished(run)).collect();
+        for (step, difference) in wrong {
+            if !self.is_baseline_wrong {
+                self.report_step("history", step, difference);
+            }
         }
         Ok(())
     }
@@ -288,6 +293,13 @@ impl<'a, F: AnyFactory> Search<'a, F> {
         })?;
         Ok((played, evidence))
     }
+}
+
+/// A loop that the library slows down. It does not reach `max_writes`, because the wait takes it for a periodic requeue.
+fn status_loop(outcome: &Outcome) -> Option<Difference> {
+    let how = "each reconcile changes its status, and that change causes the next one";
+    let cause = "a status write triggers itself; keep the current time out of the status";
+    Some(Difference::new(outcome.throttled.first()?, how).because(cause))
 }
 
 /// What a finding is based on, if that is a comparison.

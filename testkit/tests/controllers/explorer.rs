@@ -12,6 +12,7 @@ mod manual;
 mod random;
 mod readiness;
 mod restarts;
+mod status_loops;
 mod verdicts;
 
 use informer_blocking::prelude::*;

@@ -161,6 +161,11 @@ impl Echoes {
         status_loop
     }
 
+    /// The keys that keep changing their status, and whose next run is delayed for that.
+    pub fn throttled_keys(&self) -> impl Iterator<Item = &Key> {
+        self.0.iter().filter(|(_, history)| history.throttle.delays_echo()).map(|(key, _)| key)
+    }
+
     /// Forgets the writes of `key`, but not its deferred updates. Call it when its parent is deleted or was listed
     /// again, because a restored server reuses versions, and when the key leaves the controller.
     pub fn forget(&mut self, key: &Key) {

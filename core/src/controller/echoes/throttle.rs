@@ -71,6 +71,11 @@ impl LoopThrottle {
         self.echo_due.get_or_insert(due);
     }
 
+    /// True if the last run's echo has arrived, and is being delayed.
+    pub(super) fn delays_echo(&self) -> bool {
+        self.score >= FREE_SCORE && self.echo_due.is_some()
+    }
+
     /// The parent's spec has changed, so its status may have new phases to go through.
     pub(super) fn spec_changed(&mut self) {
         self.score = 0;

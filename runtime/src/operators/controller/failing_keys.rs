@@ -43,3 +43,14 @@ pub fn failing_keys(factory: &FactoryCore) -> Vec<FailingKey> {
     }
     keys
 }
+
+/// The keys that are slowed down because each reconcile changes their status, as in `deployments.apps default/web`.
+pub fn throttled_keys(factory: &FactoryCore) -> Vec<String> {
+    let mut keys = Vec::new();
+    for controller in factory.controllers() {
+        let state = controller.state.lock();
+        let Some(primary) = state.caches.all.first() else { continue };
+        keys.extend(state.echoes.throttled_keys().map(|key| format!("{} {key}", primary.scope().resource)));
+    }
+    keys
+}

@@ -2,9 +2,11 @@
 
 use informer_blocking::RunningController;
 use informer_blocking::prelude::*;
-use informer_testkit::Cluster;
+use informer_testkit::{Cluster, Fault, Report};
 use k8s_openapi::api::core::v1::{ConfigMap, Secret};
 use serde_json::json;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 on_both_servers!(check_finds_a_random_child_and_a_warning);
 
@@ -76,4 +78,80 @@ fn heavy_check_finds_what_the_waits_have_hidden_and_passes_the_correct_twin() {
 fn check_finds_a_random_child_and_a_warning(cluster: Cluster) {
     let findings = findings(&cluster, &[Bug::RandomChild, Bug::UnknownField], &CHANGES[..2]);
     assert_eq!(findings, ["restart secrets default/a", "warning configmaps default/parent"]);
+}
+
+/// Receives whether a reconcile has succeeded in this process.
+type Reconcile = dyn Fn(&Context<ConfigMap>, bool) -> Result<(), ReconcileError> + Send + Sync;
+
+/// Creates the ConfigMap `a`, calls `before_check`, and checks the controller.
+fn check_with(reconcile: Arc<Reconcile>, before_check: impl Fn(&Cluster, &Factory)) -> Report {
+    let start = move |factory: &Factory| {
+        let reconcile = Arc::clone(&reconcile);
+        let is_known = AtomicBool::new(false);
+        Ok(Controller::new(factory.informer::<ConfigMap>()).start(move |_, cx| {
+            reconcile(&cx, is_known.load(Ordering::SeqCst))?;
+            is_known.store(true, Ordering::SeqCst);
+            Ok(Outcome::done())
+        }))
+    };
+    let cluster = Cluster::simulated().unwrap();
+    let factory: Factory = cluster.factory().unwrap();
+    start(&factory).unwrap();
+    cluster.apply(super::MAP).unwrap();
+    before_check(&cluster, &factory);
+    cluster.check(&factory, start).unwrap()
+}
+
+fn create_secret(cx: &Context<ConfigMap>) -> Result<(), informer_blocking::Error> {
+    cx.client().api::<Secret>().create("default", &json!({"metadata": {"name": "a"}})).map(drop)
+}
+
+fn ensure_secret(cx: &Context<ConfigMap>, _: bool) -> Result<(), ReconcileError> {
+    create_secret(cx).or_else(|error| if error.is_already_exists() { Ok(()) } else { Err(error.into()) })
+}
+
+#[track_caller]
+fn assert_only_finding(report: &Report, id: &str, difference: &str) {
+    let [finding] = &report.findings[..] else { panic!("{report}") };
+    assert_eq!([&*finding.id, &*finding.object], [id, "configmaps default/a"]);
+    assert!(finding.difference.contains(difference), "{report}");
+}
+
+#[test]
+fn check_finds_a_key_that_fails_after_the_restart() {
+    let report = check_with(Arc::new(|cx, is_known| Ok(if is_known { Ok(()) } else { create_secret(cx) }?)), |_, _| {});
+    assert_only_finding(&report, "restart", "already exists");
+    check_with(Arc::new(ensure_secret), |_, _| {}).assert_clean();
+}
+
+#[test]
+fn check_finds_a_panic_before_and_after_the_restart() {
+    let has_panicked = AtomicBool::new(false);
+    let panics_once: Arc<Reconcile> = Arc::new(move |_, _| {
+        assert!(has_panicked.swap(true, Ordering::SeqCst), "no luck");
+        Ok(())
+    });
+    assert_only_finding(&check_with(panics_once, |_, _| {}), "clean", "panicked: no luck");
+
+    let unwraps: Arc<Reconcile> = Arc::new(|cx, is_known| {
+        assert!(is_known || create_secret(cx).is_ok(), "no luck");
+        Ok(())
+    });
+    assert_only_finding(&check_with(unwraps, |_, _| {}), "restart", "panicked: no luck");
+}
+
+#[test]
+fn check_tolerates_the_failures_that_the_test_may_have_caused() {
+    // The second ConfigMap uses the fault, and fails from then on. `a` meets the fault only after the restart.
+    for has_second_map in [false, true] {
+        let report = check_with(Arc::new(ensure_secret), |cluster, factory| {
+            cluster.wait_idle(factory).unwrap();
+            cluster.inject(Fault::fail(500).resource("secrets").always());
+            if has_second_map {
+                cluster.apply(&super::MAP.replace("name: a", "name: b")).unwrap();
+            }
+        });
+        report.assert_clean();
+        assert!(report.masked.iter().any(|line| line.contains("default/a: its reconcile fails after")), "{report}");
+    }
 }

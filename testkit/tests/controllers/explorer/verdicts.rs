@@ -132,3 +132,13 @@ fn a_rejected_change_that_is_taken_back_raises_no_alarm() {
     let explorer = explorer.step("create", address("10.96.0.1")).step("move", address("10.96.0.2"));
     _ = passes_downtime(explorer.step("move back", address("10.96.0.1")));
 }
+
+#[test]
+fn an_ignored_deletion_does_not_hide_another() {
+    let explorer = || {
+        let explorer = site_operator(false).step("rename", spec(json!({"config": "new", "public": true})));
+        explorer.step("configure", put_config("new", "v2")).ignore("deployments", "")
+    };
+    found(&explorer().replay("restart/0").unwrap(), "history/2", "services default/a", "it was deleted while");
+    passes_fault(explorer().ignore("services", ""), "restart/0");
+}

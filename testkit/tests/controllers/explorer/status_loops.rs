@@ -1,0 +1,52 @@
+//! A status that runs its own reconciler again, through the library's status calls, which slow such a loop down.
+
+use super::declared::{Declared, SITE, declared, spec};
+use super::*;
+use informer_blocking::Notification;
+use std::time::SystemTime;
+
+/// More than the library lets follow each other at once, if each may only have written the time.
+const PHASES: u64 = 25;
+
+fn write_time(it: &Declared) -> Result<Outcome> {
+    let now = SystemTime::UNIX_EPOCH.elapsed().unwrap().as_micros() as u64;
+    it.site.cx.set_status(&it.site.object, json!({"lastChecked": now}), Vec::new())?;
+    Ok(Outcome::requeue_after(Duration::from_secs(60)))
+}
+
+/// The long number in the message looks like a time to the library.
+fn advance(it: &Declared) -> Result<Outcome> {
+    let phase = PHASES.min(it.site.json["status"]["phase"].as_u64().unwrap_or(0) + 1);
+    let condition = Condition::new("Copying", true, "Copying", &format!("{phase}000000 bytes"));
+    it.site.cx.set_status(&it.site.object, json!({"phase": phase}), vec![condition])?;
+    Ok(Outcome::done())
+}
+
+/// Explores a controller that ignores the updates which leave a Site with such a status.
+fn ignoring_updates(is_ignored: fn(&Value) -> bool, reconcile: fn(&Declared) -> Result<Outcome>) -> Explorer<Factory> {
+    with_site(Explorer::new(move |factory: &Factory| {
+        let sites = factory.informer_of::<DynamicObject>(SITES);
+        let children = sites.lister();
+        let controller = Controller::new(sites).field_manager("sites").when_fn(move |event| {
+            !matches!(event, Notification::Updated { new, .. } if is_ignored(&new.parse::<Value>().unwrap()["status"]))
+        });
+        Ok(controller.start(move |key, cx| {
+            let Some(object) = cx.get(&key) else { return Ok(Outcome::done()) };
+            let site = Site { json: object.parse()?, object, cx, children: children.clone() };
+            reconcile(&Declared { spec: Value::Null, site })
+        }))
+    }))
+}
+
+#[test]
+fn current_time_in_a_status_is_a_finding_if_it_triggers_the_reconciler() {
+    let report = declared(write_time).step("create", spec(json!({}))).replay("restart/0").unwrap();
+    found(&report, "clean", SITE, "each reconcile changes its status");
+    passes_fault(ignoring_updates(|_| true, write_time), "restart/0");
+}
+
+#[test]
+fn long_series_of_phases_is_no_status_loop() {
+    passes_fault(ignoring_updates(|_| false, advance), "restart/0");
+    passes_fault(ignoring_updates(|status| status["phase"] == PHASES, advance), "restart/0");
+}

@@ -171,9 +171,10 @@ macro_rules! controller_methods {
                 }
 
                 /// Returns the informer of `spec` in this controller's namespaces, to pass to [`manages`](Self::manages),
-                /// [`reads`](Self::reads) or [`watches`](Self::watches). All shards share the informer.
+                /// [`reads`](Self::reads) or [`watches`](Self::watches). All shards share the informer, unless it has a
+                /// [`filter`](crate::InformerSpec::filter).
                 ///
-                /// Those are the namespaces of the [`Operator`](crate::Operator), or else of the parents' informer. If that comes
+                /// The namespaces are those of the [`Operator`](crate::Operator), or else of the parents' informer. If that comes
                 /// from `multi_namespace`, the whole cluster is watched unless that is forbidden. A spec that names a namespace keeps it.
                 ///
                 /// With parents from `multi_namespace`, a kind whose cluster-wide list gets a 403 before it has ever completed is
@@ -183,6 +184,13 @@ macro_rules! controller_methods {
                 ///
                 /// Controllers with the same fixed namespaces share one informer for each kind. An informer that can fall back is
                 /// shared only by the controllers of one `multi_namespace` informer, and stops with it.
+                ///
+                /// A sharded controller is declared again at each start of a shard, so:
+                ///
+                /// - Add an index with `try_index(..).or_else(|_| informer.by_index_of(name))`, because a second `index` panics.
+                /// - Add handlers in [`Operator::setup`](crate::Operator::setup), to an informer of the manager's factory. A handler
+                ///   that is added here keeps its shard from stopping, and the manager fails when that shard moves.
+                /// - Select with `labels`. With a `filter`, each start adds an informer that runs until the manager stops.
                 ///
                 /// See the example on [`watches_fn`](Self::watches_fn).
                 ///
@@ -388,7 +396,8 @@ macro_rules! controller_methods {
                 ///
                 /// It covers writes through [`cx.client()`](crate::ContextExt::client), and through any other client of the same
                 /// server URL on the reconciler's own thread or task. A cache that lacks a write after `timeout` is brought up to
-                /// date with a consistent read, and the key waits for that. Zero turns the feature off.
+                /// date with a consistent read, and the key waits for that. Zero turns the feature off, unless the
+                /// controller manages children.
                 ///
                 /// The caches are the controller's sources and its factory's other informers. Usually the response names the new
                 /// version, and the key is released when that version's event arrives. Some writes cannot be recognised that way:

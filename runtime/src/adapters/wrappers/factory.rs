@@ -102,7 +102,7 @@ macro_rules! factory_methods {
                 ///
                 /// - [`Error::NotSynced`], with the reason for each informer, after `within`. It is returned
                 ///   immediately if the factory was never started, or a driver has panicked.
-                /// - [`Error::Stopped`] if the factory has stopped.
+                /// - [`Error::Stopped`] if the factory stops before they have synced. Once they have, a stop is not an error.
                 /// - [`Error::WouldDeadlock`] inside a handler or reconciler.
                 #[doc(alias = "WaitForCacheSync", alias = "wait_until_ready")]
                 pub $($async)? fn synced(&self, within: Duration) -> Result<(), Error> {

@@ -112,6 +112,8 @@ use std::time::Duration;
 ///   which only a manager prevents;
 /// - with `.report_transient_objects()`, an extra object existed for a moment.
 ///
+/// In every comparison, a field with an empty object or list equals a missing one. An empty object in a list counts.
+///
 /// Runs with one cause are one finding, which quotes no value of a Secret. `report.inapplicable` lists the faults that did not
 /// happen, or whose steps need the controller to have acted in between.
 #[must_use = "call `run`"]

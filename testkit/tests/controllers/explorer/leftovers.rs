@@ -180,7 +180,8 @@ fn records_of_history_raise_no_alarm() {
         if status["image"] == *site.image() || site.json["status"] != status {
             return Ok(());
         }
-        let job = json!({"spec": {"template": pod(site.image())}});
+        let mut job = json!({"spec": {"template": pod(site.image())}});
+        job["spec"]["template"]["spec"]["restartPolicy"] = "Never".into();
         site.ensure(Resource::namespaced("batch", "v1", "jobs", "Job"), site.image().as_str().unwrap(), job)?;
         let mut images = status["images"].as_array().cloned().unwrap_or_default();
         images.push(site.image().clone());

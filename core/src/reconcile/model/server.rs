@@ -28,11 +28,12 @@ pub(super) enum Kind {
     Database,
     Claim,
     ClusterRole,
+    Engine,
     Parent,
 }
 
 impl Kind {
-    pub(super) const ALL: [Kind; 10] = [
+    pub(super) const ALL: [Kind; 11] = [
         Kind::ConfigMap,
         Kind::StatefulSet,
         Kind::Service,
@@ -42,6 +43,7 @@ impl Kind {
         Kind::Database,
         Kind::Claim,
         Kind::ClusterRole,
+        Kind::Engine,
         Kind::Parent,
     ];
 
@@ -58,6 +60,7 @@ impl Kind {
             Kind::Database => Resource::namespaced("example.org", "v1", "databases", "Database"),
             Kind::Claim => CLAIMS,
             Kind::ClusterRole => Resource::cluster("rbac.authorization.k8s.io", "v1", "clusterroles", "ClusterRole"),
+            Kind::Engine => Resource::cluster("example.org", "v1", "engines", "Engine"),
             Kind::Parent => Resource::namespaced("example.com", "v1", "apps", "App"),
         }
     }

@@ -50,7 +50,7 @@ pub(super) enum Decision {
 
 /// Why pruning sends no write for a candidate.
 pub(super) enum Keep {
-    /// A child that could not be applied may have been meant to replace it.
+    /// A child that could not be applied may have been meant to replace it, or a child that uses it.
     MayBeReplaced,
     /// A failed apply may have made the reconciler leave out the rest of its namespace.
     NearFailure,

@@ -5,12 +5,13 @@
 //! fails, nothing shows whether `c` is no longer wanted or was not reached.
 
 use super::candidate::{Candidates, Keep, Part};
-use super::retention::namespace_of;
+use super::retention::{may_use, namespace_of};
 use crate::controller::End;
 use crate::operator::children::{Retention, is_workload};
 use crate::reconcile::{ChildRef, Machine, Reconcile};
 use alloc::collections::BTreeSet;
 use alloc::string::String;
+use alloc::vec::Vec;
 
 /// Follows the error in `Ready` if a candidate was kept as [`Keep::NotReached`].
 pub(in crate::reconcile) const NOT_REACHED_ADVICE: &str = "other namespaces were not pruned; if the reconciler goes on \
@@ -41,6 +42,7 @@ pub(super) fn keep_after_failure(machine: &mut Machine<'_>, candidates: &mut Can
         return;
     }
     let with_replacements = namespaces_with_replacements(machine, candidates);
+    let users = cluster_scoped_users(machine, candidates);
     let near_failure = namespaces_near_failure(machine);
     // With `prune_other_namespaces`, the reconciler promises to go on after each failure.
     let may_have_stopped = !failed.is_empty() && !machine.rules.policy.prunes_other_namespaces;
@@ -52,7 +54,9 @@ pub(super) fn keep_after_failure(machine: &mut Machine<'_>, candidates: &mut Can
             Part::Child => may_have_stopped,
             Part::SharedFields => may_have_stopped && !may_be_swap,
         };
-        if candidate.part == Part::Child && with_replacements.contains(candidate.id.key.namespace()) {
+        let may_be_used =
+            candidate.is_configuration(machine) && users.iter().any(|user| may_use(machine, user, &candidate.id));
+        if candidate.part == Part::Child && (with_replacements.contains(candidate.id.key.namespace()) || may_be_used) {
             candidate.keep(machine, Keep::MayBeReplaced);
         } else if near_failure.contains(namespace_of(machine, &candidate.id)) {
             candidate.keep(machine, Keep::NearFailure);
@@ -89,10 +93,24 @@ fn namespaces_with_replacements(machine: &Machine<'_>, candidates: &Candidates) 
     for child in candidates.iter().filter(|candidate| candidate.part == Part::Child) {
         let resource = machine.caches.resource(&child.id);
         if is_workload(resource) || Retention::of_child(resource, child.stored.object()) == Retention::HoldsData {
-            namespaces.insert(namespace_of(machine, &child.id).into());
+            namespaces.insert(child.id.key.namespace().into());
         }
     }
     Namespaces::Only(namespaces)
+}
+
+/// The unwanted Namespaces and cluster-scoped custom resources. The failure keeps them, and so their configuration too.
+///
+/// A CRD or a volume does not count, because one that is left over would spare the configuration in every namespace.
+fn cluster_scoped_users(machine: &Machine<'_>, candidates: &Candidates) -> Vec<ChildRef> {
+    let mut users = Vec::new();
+    for child in candidates.iter().filter(|it| it.part == Part::Child && it.id.key.namespace() == CLUSTER_SCOPE) {
+        let is_namespace = namespace_of(machine, &child.id) != CLUSTER_SCOPE;
+        if is_namespace || is_workload(machine.caches.resource(&child.id)) {
+            users.push(child.id.clone());
+        }
+    }
+    users
 }
 
 /// The namespaces in which the apply of a child has failed. A failed apply of shared fields does not count.

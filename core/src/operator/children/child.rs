@@ -132,8 +132,8 @@ impl Child {
     /// Keeps the child when it is no longer wanted. Kubernetes still deletes it together with its parent.
     ///
     /// Give this option to the ConfigMaps, Secrets and ServiceAccount of a kept workload too. Otherwise a controller
-    /// from `Controller::reconcile` reports those that the workload requires as `LeftoverChild`. Those of a Job are
-    /// pruned.
+    /// from `Controller::reconcile` reports those that the workload requires as `LeftoverChild`. Those of a custom
+    /// resource, or of a workload that is scaled to zero, stay without a report. Those of a Job are pruned.
     pub fn keep(mut self) -> Self {
         self.options.keep = true;
         self

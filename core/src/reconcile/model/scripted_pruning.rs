@@ -4,10 +4,12 @@ use super::app::HOME;
 use super::caches::HIDDEN;
 use super::incidents::Incident;
 use super::reconciler::Habit;
+use super::rollouts::NEXT;
 use super::script::{ALWAYS, Call, apply, forbidden, scripted, status};
 use super::server::{Id, Kind};
 use super::world::{Setup, World};
 use crate::operator::children::Child;
+use crate::operator::rollout::RolloutPhase;
 use serde_json::{Value, json};
 use std::format;
 
@@ -186,6 +188,47 @@ fn unwanted_cluster_scoped_workload_spares_all_configuration_after_a_failure() {
     assert_eq!(remains_after_failure_elsewhere(&engine), [[true, false], [true, false]]);
     let role = Id::new(Kind::ClusterRole, "", "role");
     assert_eq!(remains_after_failure_elsewhere(&role), [[false, false], [false, false]]);
+}
+
+#[test]
+fn kept_custom_resource_holds_its_input_without_stalling_a_rollout() {
+    let [old, new] = ["credentials-1", "credentials-2"].map(|name| Id::new(Kind::Secret, HOME, name));
+    let backup = Id::new(Kind::Database, HOME, "backup");
+    let record = backup.with(json!({"spec": {"secretRef": {"name": "credentials-1"}}}));
+    let mut world = World::new(0, Setup { has_rollout: true, ..scripted() });
+    world.play([apply(&old), Call::Apply(Child::new(record).keep())]);
+    world.play([apply(&new)]);
+    assert!(world.exists(&old));
+    world.assert_ready_says("Ready", "");
+
+    world.restart(NEXT);
+    world.run_for(60);
+    assert!(world.exists(&old));
+    world.assert_ready_says("Ready", "");
+    assert_eq!(world.count(RolloutPhase::Complete), 1);
+
+    world.server.delete(&backup);
+    world.react();
+    world.run_for(1);
+    assert!(!world.exists(&old));
+}
+
+#[test]
+fn input_of_a_kept_workload_is_reported_unless_that_is_scaled_to_zero() {
+    let input = config_map(HOME, "input");
+    let sets = ["first", "second"].map(|name| Id::new(Kind::StatefulSet, HOME, name));
+    let keep = |set| Call::Apply(Child::new(stateful_set(set, "input")).keep());
+    let mut world = World::new(0, scripted());
+    world.play(sets.iter().map(keep).chain([apply(&input)]));
+
+    world.tamper(&sets[0], json!({"spec": {"replicas": 0}}));
+    world.play([]);
+    world.assert_ready_says("LeftoverChild", "ConfigMap input is no longer applied");
+
+    world.tamper(&sets[1], json!({"spec": {"replicas": 0}}));
+    world.run_again();
+    assert!(world.exists(&input));
+    world.assert_ready_says("Ready", "");
 }
 
 #[test]

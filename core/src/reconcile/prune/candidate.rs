@@ -62,7 +62,7 @@ pub(super) enum Keep {
     Copy,
     /// Deleting it may delete data.
     HoldsData,
-    /// An unwanted workload, or unwanted data that stays, may still use it.
+    /// An unwanted workload, unwanted data that stays, or an idle workload with the option `keep` may still use it.
     UserRemains,
     /// A wanted workload is not ready, so its old Pods may still use it.
     WorkloadUnready,

@@ -12,7 +12,7 @@
 use super::candidate::{Candidates, Decision, Keep, Part, PruneCandidate};
 use super::partial_failure::keep_after_failure;
 use super::pod_references::KeepPodReferences;
-use super::retention::keep_data_and_configuration;
+use super::retention::{keep_data_and_configuration, keep_inputs_of_idle_workloads};
 use super::skipped::ReadSkipped;
 use super::volume_owners::FindVolumeOwners;
 use crate::object::Key;
@@ -58,7 +58,7 @@ impl Decide {
                 }
                 Decide::AwaitingSlot(rollout) => {
                     ready!(rollout.advance(machine))?;
-                    if !machine.rules.form.is_reconciler() || machine.parent.is_terminating {
+                    if !retains_children(machine) {
                         return Poll::Ready(Ok(()));
                     }
                     Decide::GuardingClaims(guard_prunable_sets(machine, candidates))
@@ -123,24 +123,33 @@ fn is_wanted(machine: &Machine<'_>, kind: usize, key: &Key) -> bool {
 }
 
 /// Reads the next undecided candidate from the index `first` on. After the last one, it asks the rollout for a slot.
-fn read_next(machine: &mut Machine<'_>, candidates: &Candidates, first: usize) -> Result<Decide, Failure> {
+fn read_next(machine: &mut Machine<'_>, candidates: &mut Candidates, first: usize) -> Result<Decide, Failure> {
     let undecided = (first..candidates.len()).find(|index| matches!(candidates[*index].decision, Decision::Read));
     if let Some(index) = undecided {
         return Ok(machine.send_for_child(&candidates[index].id, ApplyRequest::GetChild, Decide::Reading(index)));
     }
 
     // Later reconciles need not read these objects again.
-    for candidate in candidates {
+    for candidate in candidates.iter() {
         if let Decision::Keep(why @ (Keep::NotPrunable | Keep::Copy)) = &candidate.decision {
             let spared = Spared { uid: candidate.uid.clone(), is_copy: matches!(why, Keep::Copy) };
             machine.memory.child(&candidate.id).spared = Some(spared.into());
         }
     }
 
+    if retains_children(machine) {
+        keep_inputs_of_idle_workloads(machine, candidates)?;
+    }
+
     // A child that is kept later needs the slot too, so that a release which has forgotten it stops early.
     let needs_slot = candidates.iter().any(PruneCandidate::is_deletion) && !machine.run.is_deselected();
     let rollout = if needs_slot { AskRollout::require_slot(machine, RolloutEvent::Prune)? } else { None };
     Ok(Decide::AwaitingSlot(rollout))
+}
+
+/// True if pruning keeps data, and configuration that is in use.
+fn retains_children(machine: &Machine<'_>) -> bool {
+    machine.rules.form.is_reconciler() && !machine.parent.is_terminating
 }
 
 /// Takes the response to a read of `candidate`, and decides from it. A child with another uid counts as gone.

@@ -4,13 +4,52 @@
 //! ready. If its template then still requires `old`, the reconciler has forgotten that child, and `Ready` says so.
 
 use super::candidate::{Candidates, Decision, Keep, PruneCandidate};
-use crate::operator::children::{Retention, is_workload, requires};
-use crate::operator::view::PodView;
+use crate::operator::children::{Retention, is_built_in_group, is_workload, requires};
+use crate::operator::view::{PodView, WorkloadView};
 use crate::reconcile::{ChildRef, ChildState, Failure, Machine};
 use alloc::collections::BTreeSet;
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
+
+/// Keeps the configuration that only idle workloads with the option `keep` require, such as a backup's Secret.
+///
+/// That can last for ever and is no mistake, so it is not reported. Call it before asking the rollout for a slot, which
+/// the parent would otherwise need in every release.
+pub(super) fn keep_inputs_of_idle_workloads(
+    machine: &mut Machine<'_>,
+    candidates: &mut Candidates,
+) -> Result<(), Failure> {
+    if !candidates.iter().any(|candidate| is_replaceable_configuration(machine, candidate)) {
+        return Ok(());
+    }
+    let mut active = wanted_workloads(machine);
+    let mut idle = Vec::new();
+    for workload in kept_workloads(machine)? {
+        if is_idle(machine, &workload)? { idle.push(workload) } else { active.push(workload) }
+    }
+
+    for candidate in candidates {
+        let id = &candidate.id;
+        let is_user = |it: &Arc<ChildState>| may_use(machine, &it.id, id) && template_requires(machine, it, id);
+        if is_replaceable_configuration(machine, candidate) && idle.iter().any(is_user) && !active.iter().any(is_user) {
+            candidate.keep(machine, Keep::UserRemains);
+        }
+    }
+    Ok(())
+}
+
+/// True for configuration that is about to be deleted, and does not count as data.
+fn is_replaceable_configuration(machine: &Machine<'_>, candidate: &PruneCandidate) -> bool {
+    candidate.is_deletion() && candidate.is_configuration(machine) && !holds_data(machine, candidate, &BTreeSet::new())
+}
+
+/// True for a workload that is scaled to zero, and for a custom resource, which may be no more than a record.
+fn is_idle(machine: &Machine<'_>, workload: &ChildState) -> Result<bool, Failure> {
+    let is_custom = !is_built_in_group(&machine.caches.resource(&workload.id).group);
+    let object = workload.object()?;
+    Ok(is_custom || WorkloadView(&object).is_scaled_to_zero())
+}
 
 /// Keeps those deletions that could lose data or break a workload.
 ///

@@ -90,9 +90,32 @@ fn save_after_a_timed_out_drain_and_save_returns_the_state_at_the_seal() {
         drop(release);
         wait_finished(&registration);
         assert_eq!(log.lines(), ["*web/a=1"]);
-        for saved in [block_on(maps.drain_and_save(LONG)), block_on(maps.save(LONG))] {
+        // A periodic save may come between the timeout and the next attempt.
+        for saved in [block_on(maps.save(LONG)), block_on(maps.drain_and_save(LONG))] {
             assert_eq!(next_run(&served, saved.unwrap()), ["*web/a=1", "?web/a=1"]);
         }
+    });
+}
+
+#[test]
+fn save_after_a_completed_drain_and_save_has_the_objects_of_a_later_handler() {
+    on_runtime(|| {
+        let served = serve();
+        put(&served, "web/a", "1");
+        let (_factory, maps) = synced_informer(&served);
+        maps.handle(|_| {});
+        block_on(maps.drain_and_save(LONG)).unwrap();
+
+        let log = Log::default();
+        let later = maps.handle(log.handler());
+        put(&served, "web/b", "1");
+        log.wait_for(2);
+        later.remove();
+        let saved = block_on(maps.save(LONG)).unwrap();
+
+        delete(&served, "web/b");
+        let lines = next_run(&served, saved);
+        assert!(lines.contains(&"?web/b=1".to_string()), "{lines:?}");
     });
 }
 
@@ -111,7 +134,7 @@ fn save_refuses_a_handler_that_was_added_after_a_timed_out_drain_and_save() {
         let error = block_on(maps.drain_and_save(LONG)).unwrap_err();
         assert!(matches!(&error, Error::InvalidSpec(text) if text.contains("handler late was added")), "{error}");
         late.remove();
-        assert_eq!(block_on(maps.drain_and_save(LONG)).unwrap().objects().len(), 1);
+        assert_eq!(block_on(maps.save(LONG)).unwrap().objects().len(), 1);
 
         // The program has received that state, so a new handler starts over.
         maps.handle(|_| {});

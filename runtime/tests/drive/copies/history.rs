@@ -140,7 +140,7 @@ impl History {
         self.restart(saved);
     }
 
-    /// Restarts as soon as `drain_and_save` returns. The cache keeps changing, and the first calls may time out.
+    /// Restarts soon after `drain_and_save` returns. The cache keeps changing, and the first calls may time out.
     fn restart_after_drain_and_save(&mut self) {
         self.steps.push("drain_and_save".into());
         let mut wait = self.run.begin_save(AfterSave::Drain);
@@ -159,6 +159,10 @@ impl History {
             wait = self.run.begin_save(AfterSave::Drain);
         }
         let saved = self.finish_save(wait, History::ordinary_step);
+        self.steps.push("drain_and_save returns".into());
+        for _ in 0..self.rng.below(8) {
+            self.ordinary_step();
+        }
         self.restart(saved);
     }
 

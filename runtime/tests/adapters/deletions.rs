@@ -90,8 +90,8 @@ fn save_after_a_timed_out_drain_and_save_returns_the_state_at_the_seal() {
         drop(release);
         wait_finished(&registration);
         assert_eq!(log.lines(), ["*web/a=1"]);
-        // A periodic save may come between the timeout and the next attempt.
-        for saved in [block_on(maps.save(LONG)), block_on(maps.drain_and_save(LONG))] {
+        // A periodic save may come before or after the next attempt.
+        for saved in [block_on(maps.save(LONG)), block_on(maps.drain_and_save(LONG)), block_on(maps.save(LONG))] {
             assert_eq!(next_run(&served, saved.unwrap()), ["*web/a=1", "?web/a=1"]);
         }
     });
@@ -134,7 +134,7 @@ fn save_refuses_a_handler_that_was_added_after_a_timed_out_drain_and_save() {
         let error = block_on(maps.drain_and_save(LONG)).unwrap_err();
         assert!(matches!(&error, Error::InvalidSpec(text) if text.contains("handler late was added")), "{error}");
         late.remove();
-        assert_eq!(block_on(maps.save(LONG)).unwrap().objects().len(), 1);
+        assert_eq!(block_on(maps.drain_and_save(LONG)).unwrap().objects().len(), 1);
 
         // The program has received that state, so a new handler starts over.
         maps.handle(|_| {});

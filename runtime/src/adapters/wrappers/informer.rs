@@ -313,10 +313,9 @@ macro_rules! informer_methods {
                 /// Call it before `stop`. The next run then reports whatever these handlers have not received. The cache
                 /// and the controllers keep running.
                 ///
-                /// The handlers receive no later change even if the call times out. So after a timeout, a call of this
-                /// method or of `save` waits for them again and returns the same state, unless you have added a
-                /// handler. The informer keeps the objects of that state until this method succeeds, which can double
-                /// its memory. A save after that success returns the current cache.
+                /// The handlers receive no later change even if the call times out. So a later call, of this method or
+                /// of `save`, waits for them again and returns the same state, until you add another handler. The informer
+                /// keeps the objects of that state, so its memory can double if the program goes on running.
                 ///
                 /// [Saving the cache](crate::manual::embedding#saving-the-cache) has an example.
                 ///

@@ -4,16 +4,13 @@
 //! wait for the sync ─► the driver copies the store, and adds a barrier to each ring ─► wait for the barriers
 //! ```
 //!
-//! `drain_and_save` also sets a [`Seal`], and drops it when it returns the state. After a timeout the seal stays, and
-//! decides what a later save returns:
+//! `drain_and_save` also leaves a [`Seal`], which decides what a later save returns:
 //!
 //! | Since the seal | A later save |
 //! |---|---|
 //! | No handler was added | waits for the same barriers, and returns the state at the seal |
-//! | A handler was added, and `save` has returned that state | takes a new state |
+//! | A handler was added, and a save has returned that state | takes a new state |
 //! | A handler was added, and no save has | fails, because neither state fits all handlers |
-//!
-//! `save` does not drop the seal, because a periodic call may come before the program repeats `drain_and_save`.
 
 use super::FactoryCore;
 use super::waits::{SyncWait, Wait};
@@ -85,15 +82,6 @@ impl<T: Send + Sync + 'static> SaveWait<T> {
             changed.notify();
         })));
     }
-
-    /// Records that the program receives the state at `seal`. Its handlers have nothing left to read from it.
-    fn state_returned(&self, seal: &Arc<Seal>) {
-        seal.mark_returned();
-        if self.after == AfterSave::Drain {
-            // The caller has another handle, so no object is dropped under the lock.
-            self.informer.0.seal.lock().take_if(|current| Arc::ptr_eq(current, seal));
-        }
-    }
 }
 
 /// Runs on the driver, so the store does not change meanwhile.
@@ -157,7 +145,7 @@ impl<T: Send + Sync + 'static> Wait for SaveWait<T> {
                 if handlers.is_empty() {
                     self.result = taken.saved.take();
                     if let Some(seal) = &taken.seal {
-                        self.state_returned(seal);
+                        seal.mark_returned();
                     }
                     return Ok(true);
                 }

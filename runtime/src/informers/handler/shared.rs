@@ -33,8 +33,7 @@ pub(crate) struct HandlerShared {
     /// The ring accepts no further change or resync, because the handler is being drained.
     pub(super) sealed: AtomicBool,
     /// Set if `drain_and_save` has sealed the ring. The driver sets it before its next commit, so a consumer that holds
-    /// this lock and finds none reads a cache that is not newer than the saved state. The seal is dropped only after
-    /// the handler has processed that state, or was removed.
+    /// this lock and finds none reads a cache that is not newer than the saved state.
     pub(crate) seal: Mutex<Weak<Seal>>,
     /// The ring is sealed, and the handler has processed the initial state and everything in it.
     pub(super) reached_end: AtomicBool,

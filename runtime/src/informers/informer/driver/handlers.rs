@@ -65,10 +65,20 @@ impl Handlers {
     pub(super) fn attach(&mut self, id: HandlerId, begin: &dyn Fn(&dyn AnyChannel)) {
         if let Some(at) = self.waiting.iter().position(|channel| channel.id() == id) {
             let channel = self.waiting.remove(at);
+            if !channel.shared().is_source {
+                self.drop_returned_seal();
+            }
             begin(&*channel);
             self.state.status.handlers.lock().add(&channel);
             self.attached.push(channel);
         }
+    }
+
+    /// Lets later saves take a new state. The one at the seal lacks what a new handler receives, even after its removal.
+    fn drop_returned_seal(&self) {
+        let seal = self.state.seal.lock().take_if(|seal| seal.was_returned());
+        // Outside the lock, because this drops objects.
+        drop(seal);
     }
 
     /// Marks the handler's initial state as complete.

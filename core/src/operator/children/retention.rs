@@ -3,7 +3,7 @@
 use super::coverage::is_built_in_group;
 use super::marker::{CREATE_ONLY_HASH, content_hash};
 use crate::object::Resource;
-use crate::operator::json::{items, members};
+use crate::operator::json::{items, members, text};
 use serde_json::Value;
 
 /// How careful pruning is with a kind.
@@ -70,6 +70,16 @@ pub(crate) fn requires(workload: &Value, resource: &Resource, name: &str) -> boo
 /// Like [`requires`], and an optional reference counts too.
 pub(crate) fn mentions(workload: &Value, resource: &Resource, name: &str) -> bool {
     refers(&workload["spec"], holders(resource), &|reference| is_named(reference, name))
+}
+
+/// True if any string in the spec of a custom resource is `name` or `NAMESPACE/name`, or if its cache omits the spec.
+pub(crate) fn may_name(custom: &Value, name: &str) -> bool {
+    fn has_name(value: &Value, name: &str) -> bool {
+        text(value).rsplit('/').next() == Some(name)
+            || items(value).iter().any(|item| has_name(item, name))
+            || members(value).any(|(_, member)| has_name(member, name))
+    }
+    custom["spec"].is_null() || has_name(&custom["spec"], name)
 }
 
 /// The members of a Pod's spec that refer to an object of this kind.

@@ -162,11 +162,12 @@ fn failure_on_a_cluster_scoped_object_keeps_the_children_in_every_namespace() {
 
 /// Applies `cluster_child`, and a ConfigMap and a NetworkPolicy in each of two zones. Then the only apply fails, in a
 /// third zone. Returns for each of the two whether its ConfigMap and its NetworkPolicy remain.
-fn remains_after_failure_elsewhere(cluster_child: &Id) -> [[bool; 2]; 2] {
+fn remains_after_failure_elsewhere(cluster_child: &Id, contents: Value) -> [[bool; 2]; 2] {
     let zones = ["tenant", "zone-a"];
     let old = zones.map(|zone| [Kind::ConfigMap, Kind::NetworkPolicy].map(|kind| Id::new(kind, zone, "old")));
     let mut world = World::new(0, across_namespaces());
-    world.play([cluster_child].into_iter().chain(old.as_flattened()).map(apply));
+    let first = Call::Apply(Child::new(cluster_child.with(contents)));
+    world.play([first].into_iter().chain(old.as_flattened().iter().map(apply)));
     assert!(old.as_flattened().iter().all(|id| world.exists(id)));
 
     world.reject("/new apply", ALWAYS, forbidden());
@@ -179,15 +180,19 @@ fn remains_after_failure_elsewhere(cluster_child: &Id) -> [[bool; 2]; 2] {
 #[test]
 fn unwanted_namespace_spares_only_its_configuration_after_a_failure_elsewhere() {
     let namespace = Id::new(Kind::Namespace, "", "tenant");
-    assert_eq!(remains_after_failure_elsewhere(&namespace), [[true, false], [false, false]]);
+    assert_eq!(remains_after_failure_elsewhere(&namespace, json!({})), [[true, false], [false, false]]);
 }
 
 #[test]
-fn unwanted_cluster_scoped_workload_spares_all_configuration_after_a_failure() {
+fn unwanted_cluster_scoped_workload_spares_the_configuration_that_it_names_after_a_failure() {
     let engine = Id::new(Kind::Engine, "", "engine");
-    assert_eq!(remains_after_failure_elsewhere(&engine), [[true, false], [true, false]]);
+    for (settings, remains) in [("old", true), ("tenant/old", true), ("other", false)] {
+        let contents = json!({"spec": {"settings": [settings]}});
+        assert_eq!(remains_after_failure_elsewhere(&engine, contents), [[remains, false]; 2], "{settings}");
+    }
+    assert_eq!(remains_after_failure_elsewhere(&engine, json!({})), [[true, false]; 2], "its spec is unknown");
     let role = Id::new(Kind::ClusterRole, "", "role");
-    assert_eq!(remains_after_failure_elsewhere(&role), [[false, false], [false, false]]);
+    assert_eq!(remains_after_failure_elsewhere(&role, json!({})), [[false, false], [false, false]]);
 }
 
 #[test]

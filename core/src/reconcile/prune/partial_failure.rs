@@ -5,13 +5,12 @@
 //! fails, nothing shows whether `c` is no longer wanted or was not reached.
 
 use super::candidate::{Candidates, Keep, Part};
-use super::retention::{may_use, namespace_of};
+use super::retention::namespace_of;
 use crate::controller::End;
-use crate::operator::children::{Retention, is_workload};
+use crate::operator::children::{Retention, is_workload, may_name};
 use crate::reconcile::{ChildRef, Machine, Reconcile};
 use alloc::collections::BTreeSet;
 use alloc::string::String;
-use alloc::vec::Vec;
 
 /// Follows the error in `Ready` if a candidate was kept as [`Keep::NotReached`].
 pub(in crate::reconcile) const NOT_REACHED_ADVICE: &str = "other namespaces were not pruned; if the reconciler goes on \
@@ -42,7 +41,7 @@ pub(super) fn keep_after_failure(machine: &mut Machine<'_>, candidates: &mut Can
         return;
     }
     let with_replacements = namespaces_with_replacements(machine, candidates);
-    let users = cluster_scoped_users(machine, candidates);
+    let in_use = configuration_in_use(machine, candidates);
     let near_failure = namespaces_near_failure(machine);
     // With `prune_other_namespaces`, the reconciler promises to go on after each failure.
     let may_have_stopped = !failed.is_empty() && !machine.rules.policy.prunes_other_namespaces;
@@ -54,8 +53,7 @@ pub(super) fn keep_after_failure(machine: &mut Machine<'_>, candidates: &mut Can
             Part::Child => may_have_stopped,
             Part::SharedFields => may_have_stopped && !may_be_swap,
         };
-        let may_be_used =
-            candidate.is_configuration(machine) && users.iter().any(|user| may_use(machine, user, &candidate.id));
+        let may_be_used = in_use.contains(&candidate.id);
         if candidate.part == Part::Child && (with_replacements.contains(candidate.id.key.namespace()) || may_be_used) {
             candidate.keep(machine, Keep::MayBeReplaced);
         } else if near_failure.contains(namespace_of(machine, &candidate.id)) {
@@ -99,18 +97,20 @@ fn namespaces_with_replacements(machine: &Machine<'_>, candidates: &Candidates) 
     Namespaces::Only(namespaces)
 }
 
-/// The unwanted Namespaces and cluster-scoped custom resources. The failure keeps them, and so their configuration too.
-///
-/// A CRD or a volume does not count, because one that is left over would spare the configuration in every namespace.
-fn cluster_scoped_users(machine: &Machine<'_>, candidates: &Candidates) -> Vec<ChildRef> {
-    let mut users = Vec::new();
-    for child in candidates.iter().filter(|it| it.part == Part::Child && it.id.key.namespace() == CLUSTER_SCOPE) {
-        let is_namespace = namespace_of(machine, &child.id) != CLUSTER_SCOPE;
-        if is_namespace || is_workload(machine.caches.resource(&child.id)) {
-            users.push(child.id.clone());
+/// The configuration that an unwanted Namespace or cluster-scoped custom resource may use. The failure keeps those two.
+fn configuration_in_use(machine: &Machine<'_>, candidates: &Candidates) -> BTreeSet<ChildRef> {
+    let mut in_use = BTreeSet::new();
+    for user in candidates.iter().filter(|it| it.part == Part::Child && it.id.key.namespace() == CLUSTER_SCOPE) {
+        let is_custom = is_workload(machine.caches.resource(&user.id));
+        for configuration in candidates.iter().filter(|it| it.is_configuration(machine)) {
+            let key = &configuration.id.key;
+            let is_inside = namespace_of(machine, &user.id) == key.namespace();
+            if is_inside || (is_custom && may_name(user.stored.object(), key.name())) {
+                in_use.insert(configuration.id.clone());
+            }
         }
     }
-    users
+    in_use
 }
 
 /// The namespaces in which the apply of a child has failed. A failed apply of shared fields does not count.

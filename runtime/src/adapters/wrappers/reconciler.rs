@@ -223,8 +223,8 @@ macro_rules! __reconciler {
                 /// - It is cluster-scoped.
                 /// - Its namespace has an unwanted workload, custom resource or child that holds data. That object may
                 ///   be moving to the namespace of the failure.
-                /// - It is a ConfigMap, a Secret or a ServiceAccount, and its Namespace or any cluster-scoped custom
-                ///   resource is an unwanted child too.
+                /// - It is a ConfigMap, a Secret or a ServiceAccount, and its Namespace is an unwanted child too, or
+                ///   an unwanted cluster-scoped custom resource names it.
                 ///
                 /// No child at all is pruned after a failed read, or after a failed apply of a cluster-scoped object.
                 /// A failed apply of shared fields on a Namespace counts as a failure inside that namespace.

@@ -191,14 +191,21 @@ impl Candidate {
 
     /// The generation in its state, or else its own. A stored one beyond its own comes from a backup, and is ignored.
     pub(super) fn admitted_generation(&self) -> Option<i64> {
-        self.state.as_ref().and_then(|state| state.generation).min(self.generation).or(self.generation)
+        match (self.state.as_ref().and_then(|state| state.generation), self.generation) {
+            (Some(stored), Some(own)) if stored <= own => Some(stored),
+            (_, own) => own,
+        }
     }
 
     /// True if nothing runs that a change could break: it was just created, or restored without its workloads.
     pub(super) fn is_new(&self) -> bool {
-        // `none -> v2` does not say whether it has run before. If its controller has workloads, those show it.
-        let shows_history = |state: &RolloutState| state.completed != UNKNOWN_REVISION || !self.has_workload_kind;
-        !self.state.as_ref().is_some_and(shows_history) && !self.is_recreating && self.runs_nothing()
+        let may_have_run = match &self.state {
+            // `none -> v2` does not say whether it has run. If its controller has workloads, `runs_nothing` shows that.
+            Some(state) if state.completed == UNKNOWN_REVISION => !self.has_workload_kind,
+            Some(_) => true,
+            None => false,
+        };
+        self.runs_nothing() && !may_have_run && !self.is_recreating
     }
 
     pub(super) fn lacks_workload(&self) -> bool {

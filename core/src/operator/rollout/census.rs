@@ -3,7 +3,7 @@
 use super::candidate::Candidate;
 use super::settings::{Gating, RolloutRules};
 use super::state::{RolloutPhase, RolloutState};
-use super::trial::{Blame, Trial};
+use super::trial::Blame;
 use crate::object::{Key, Version};
 use crate::time::Duration;
 use alloc::collections::BTreeSet;
@@ -98,11 +98,14 @@ impl RolloutRules {
 
     pub(super) fn is_holder(&self, state: &RolloutState) -> bool {
         let Some(blame) = self.blame(state) else { return false };
-        let Trial { counts_as_success, had_pods, .. } = state.notes.trial;
-        // Only an admission sets those two flags, and a parent that is rolled back in its turn goes on without one.
-        let is_reverting = blame == Blame::WithdrawnRevision && !counts_as_success && !had_pods;
-        // If that turn was `Repairing`, the fault is older than the withdrawn revision, and may never be cured.
-        state.phase == RolloutPhase::Progressing || (state.phase == RolloutPhase::Repairing && !is_reverting)
+        let trial = &state.notes.trial;
+        match state.phase {
+            // A parent that is admitted for a rollback gets one of these flags, and a slot. One that is rolled back in
+            // the middle of a repair gets neither: its fault is older than the withdrawn revision, and may never end.
+            RolloutPhase::Repairing if blame == Blame::WithdrawnRevision => trial.counts_as_success || trial.had_pods,
+            RolloutPhase::Progressing | RolloutPhase::Repairing => true,
+            RolloutPhase::Complete | RolloutPhase::Waiting | RolloutPhase::Held | RolloutPhase::Released => false,
+        }
     }
 
     /// What a failure in this state is blamed on; `None` if the state says nothing about this revision.
@@ -111,7 +114,8 @@ impl RolloutRules {
             Gating::EveryWrite if state.target != self.revision() => None,
             Gating::EveryWrite if state.notes.trial.is_spare => Some(Blame::Revision),
             Gating::EveryWrite => Some(state.notes.trial.blame),
-            // It stores no blame, and its slots outlast their revision.
+            // `may_roll_out` stores no blame, and its slots outlast their revision. The phase picks the blame that has
+            // the right effect: `Revision` keeps a slot, and `Disruption` lets it lapse once the revision is proven.
             Gating::MayRollOut if state.phase == RolloutPhase::Progressing => Some(Blame::Revision),
             Gating::MayRollOut => Some(Blame::Disruption),
         }

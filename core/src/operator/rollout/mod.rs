@@ -8,7 +8,7 @@
 //!                  └─ release annotation ─► Released ─────── all children ready ─────┘  ▼ Progressing
 //! ```
 //!
-//! [`Census::decide`] is the whole decision, by the rules in `docs/upgrades.md`. The state is a condition on the parent,
+//! [`Census::decide`] is the whole decision, by the rules on [`Rollout`]. The state is a condition on the parent,
 //! and is written before any child, unless the parent stays complete. Its notes say whose fault a failure would be, and
 //! [`Census`] counts those. [`Slots`] orders the waiting parents, and covers the time until the cache has a new state.
 //!

@@ -53,7 +53,7 @@ pub struct Notes {
     pub(super) unready_since: Option<u64>,
     /// How many workloads of the waiting parent have had Pods.
     pub(super) workloads: Option<u64>,
-    /// The revision that it had completed before its children last changed.
+    /// The revision that it had completed before its children last changed, or the one to which it waits to go back.
     pub(super) before: Option<String>,
     pub(super) trial: Trial,
     pub(super) first_refused: Option<RefusedWrite>,
@@ -104,7 +104,6 @@ impl Notes {
         notes
     }
 
-    /// `None` if there is nothing to store.
     pub(super) fn message(mut self, target: &str) -> Option<String> {
         let mut words = Vec::<String>::new();
         for (name, flag) in self.flags() {

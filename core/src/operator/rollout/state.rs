@@ -25,7 +25,7 @@ pub enum RolloutPhase {
     Waiting,
     /// An administrator holds it.
     Held,
-    /// The parent was ready when it was admitted, or has relapsed.
+    /// The parent was ready when it was admitted, has failed in an earlier slot, or has relapsed.
     Progressing,
     /// The parent was not ready when it was admitted, or its failure has proved to be its own.
     Repairing,

@@ -6,7 +6,7 @@ pub(super) struct Trial {
     pub(super) blame: Blame,
     /// It was admitted, and not [touched](Self::touch) since.
     pub(super) counts_as_success: bool,
-    /// It had Pods when it got its slot, so it has to have some when it completes.
+    /// It had Pods when it got its slot, or at an edit in its turn, so it has to have some when it completes.
     pub(super) had_pods: bool,
     pub(super) crashed_before_turn: bool,
     /// It has got the one slot beyond the limit.
@@ -24,16 +24,16 @@ pub(super) struct Trial {
 /// The cause to assume if a parent is not ready after its admission.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Blame {
-    /// It was healthy and untouched.
+    /// It was healthy and untouched, before this turn or before an earlier one in which it has failed.
     Revision,
     /// It had been unready for less than the repair timeout, as in a node drain.
     Disruption,
-    /// It was touched, or its reconciles were failing.
+    /// Any other case, such as an edit, failing reconciles, a failure in an earlier slot, or `Gating::MayRollOut`.
     #[default]
     InDoubt,
     /// It had been unready for the repair timeout, or it was in doubt and the revision works for others.
     Parent,
-    /// It was not ready at the revision from which it is rolled back.
+    /// It was unready, had crashed, or was in its turn at the revision from which it is rolled back.
     WithdrawnRevision,
 }
 

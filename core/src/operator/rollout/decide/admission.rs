@@ -1,19 +1,31 @@
-//! Decides whether a write, a deletion or a call of `may_roll_out` may go ahead. The first row that applies decides:
+//! Decides whether a write, a deletion or a call of `may_roll_out` may go ahead. The table has every way to get a slot.
+//! The first row that applies decides, and *at once* means even if no slot is free.
 //!
 //! | The parent | Its call | Its slot |
 //! |---|---|---|
 //! | calls `may_roll_out`, skips a child after its turn, and is neither held nor edited | goes ahead | needs none |
-//! | is at this revision, new and not held, released, or in a turn that goes on | goes ahead | needs no new one |
+//! | is at this revision, or is new and not held | goes ahead | needs none |
+//! | is released or in a turn that [goes on](Position), and has no deleted PVC | goes ahead | needs no new one |
 //! | corrects drift, which is not the revision's doing | goes ahead | needs none |
 //! | has a PVC that is being deleted | is refused | is given up |
 //! | is held by an administrator | waits | none, and no place in the queue |
-//! | meets a rollback and seems healthy, but may be between two crashes | is decided after its Pods are read | |
-//! | has failed at the revision that is rolled back | goes ahead | at once, even if none is free |
-//! | has been unready for the repair timeout, and is edited or failed in an earlier slot | goes ahead | likewise |
-//! | is any other | waits for a slot | when one is free, it is next, and the first successes have not crashed |
+//! | meets a rollback, seems healthy, and has no state of this revision yet | is decided after its Pods are read | |
+//! | has failed at the revision that is rolled back ¹ | goes ahead | at once |
+//! | has been unready for the repair timeout, and is edited or has failed in an earlier slot ¹ | goes ahead | at once |
+//! | has an edited spec, with [`Gating::MayRollOut`] | goes ahead | at once |
+//! | has reserved a slot that the cache does not show yet | goes ahead ² | that one |
+//! | asks while a new leader has unseen parents, or a sentinel's crash is not stored yet | waits | none yet |
+//! | is next by [`Rank`](super::Rank) for a free slot, and need not wait for a canary | goes ahead ² | that one |
+//! | is the first that could prove the revision; all holders are overdue and in doubt | goes ahead ² | the spare ³ |
+//! | makes any other call | waits | none yet |
+//! | has completed this revision and been ready, and fails untouched while others wait ¹ | none ⁴ | at once |
+//! | is a sentinel that has crashed, or is paused and unready before the revision is proven ¹ | none ⁴ | at once |
+//! | has failed in an earlier slot, needs no change, and has yet to recover ¹ | none ⁴ | at once |
 //!
-//! The order of the queue is: canaries, failed in an earlier slot, edited, ready, unready, unready for the timeout.
-//! `slots/capacity.rs` counts the free slots. With [`Gating::MayRollOut`], only an edited spec passes the limit.
+//! 1. Only with [`Gating::EveryWrite`].
+//! 2. With `EveryWrite`, its Pods and those of the [sentinels](Role::Sentinel) are checked for crashes first.
+//! 3. One beyond a limit above 0, at most once in a repair timeout. `slots/capacity.rs` counts the slots and holders.
+//! 4. The end of its reconcile takes the slot, in `relapse.rs` or `ending.rs`.
 
 use super::baseline::{Baseline, Health};
 use super::{Blame, Case, ChildWrite, Decision, Gating, NotedChild, Notes, Position, Restarts, Role};
@@ -24,7 +36,8 @@ impl Case<'_> {
     pub(super) fn call(&mut self, event: &RolloutEvent) -> Decision {
         let parent = self.parent;
         let write = if let RolloutEvent::Write(write) = event { Some(write) } else { None };
-        // A skipped child is decided about when it is applied.
+        // A parent that has given up its slot only because it skips a child has had its turn, so `may_roll_out` takes
+        // no new one. A later write of that child has to ask for one.
         let has_skipped = self.state_for_this_revision().is_some_and(|state| state.notes.has_skipped);
         let only_skips = has_skipped && !parent.has_pending_edit() && !parent.is_held();
         // No turn goes on with a deleted PVC, because it would be given up again at the end of each reconcile.
@@ -46,7 +59,7 @@ impl Case<'_> {
         }
     }
 
-    /// The last four rows of the table.
+    /// The rows from "meets a rollback" to "makes any other call".
     fn request_slot(&mut self, notes: Notes, event: &RolloutEvent) -> Decision {
         let is_edited = self.has_untried_edit(&notes) || self.withheld_input(&notes, event).is_some();
         let Baseline { health, failed_at_withdrawn_revision, rank, phase, trial } = self.baseline(&notes, is_edited);
@@ -85,7 +98,6 @@ impl Case<'_> {
         }
     }
 
-    /// Asks for the restarts of the parent, and of the first ones that have changed. A crash there stops the admission.
     fn read_pods_for_admission(&self) -> Decision {
         let sentinels = self.census.keys(Role::Sentinel).into_iter().take(SENTINELS);
         Decision { read_pods_of: sentinels.chain([self.key.clone()]).collect(), ..Decision::default() }
@@ -95,7 +107,7 @@ impl Case<'_> {
         let mut trial = self.continued_trial(phase);
         if self.parent.has_pending_edit() || !self.parent.changed_inputs.is_empty() {
             trial.touch();
-            // Stopping its Pods by an edit in the middle of its turn must not pass for a success.
+            // An edit that stops its Pods must not pass for a success. With `had_pods`, it then keeps its slot.
             let is_upgrading = phase == RolloutPhase::Progressing && trial.blame != Blame::WithdrawnRevision;
             trial.had_pods |= self.rules.gates_every_write() && is_upgrading && self.parent.has_pods();
         }

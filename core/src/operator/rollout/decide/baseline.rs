@@ -22,7 +22,8 @@ pub(super) enum Health {
 }
 
 impl Case<'_> {
-    /// `notes` describe the parent so far. It `is_edited` if its turn would also apply a changed spec or input.
+    /// `notes` describe the parent so far. If it has failed in an earlier slot, they have the trial of that slot, and
+    /// else a blank one. It `is_edited` if its turn would also apply a changed spec or input.
     pub(super) fn baseline(&self, notes: &Notes, is_edited: bool) -> Baseline {
         let is_recent = |time: Option<u64>| time.is_some_and(|time| self.timeout_left(time).is_some());
         let health = match self.was_ready_before_revision(notes) {
@@ -39,21 +40,25 @@ impl Case<'_> {
             Gating::EveryWrite if failed_at_withdrawn_revision => Blame::WithdrawnRevision,
             Gating::EveryWrite => blame(health, notes, is_edited),
         };
-        // `Repairing` is for a parent's own fault, and not for one that an earlier revision may have caused.
-        let needs_repair = health != Health::Ready && (blame == Blame::Parent || !notes.failed_in_earlier_slot);
-        let phase = if needs_repair { RolloutPhase::Repairing } else { RolloutPhase::Progressing };
+        let phase = match health {
+            Health::Ready => RolloutPhase::Progressing,
+            // It was `Progressing` when it failed, and stays so unless the fault counts as its own.
+            _ if notes.failed_in_earlier_slot && blame != Blame::Parent => RolloutPhase::Progressing,
+            Health::BrieflyUnready | Health::LongUnready => RolloutPhase::Repairing,
+        };
 
         // Without its Pods, the only sign of a crash is that it has become ready a short time ago.
         let seems_crashed = self.parent.restarts == Restarts::Unreadable && is_recent(self.parent.ready_since());
+        let earlier_trial = notes.trial;
         let crashed_before_turn =
-            if notes.failed_in_earlier_slot { notes.trial.crashed_before_turn } else { has_crashed || seems_crashed };
+            if notes.failed_in_earlier_slot { earlier_trial.crashed_before_turn } else { has_crashed || seems_crashed };
         let trial = Trial {
             blame,
             counts_as_success: true,
             // An edit may be meant to stop its Pods.
             had_pods: self.rules.gates_every_write() && self.parent.has_pods() && !is_edited,
             crashed_before_turn,
-            failed_after_success: notes.trial.failed_after_success,
+            failed_after_success: earlier_trial.failed_after_success,
             ..Trial::default()
         };
         Baseline { health, failed_at_withdrawn_revision, rank: self.rank(health, notes, is_edited), phase, trial }
@@ -74,9 +79,9 @@ impl Case<'_> {
 }
 
 fn blame(health: Health, notes: &Notes, is_edited: bool) -> Blame {
-    let broken_by_earlier_revision = notes.failed_in_earlier_slot && notes.trial.blame == Blame::Revision;
+    let blame_in_earlier_slot = notes.failed_in_earlier_slot.then_some(notes.trial.blame);
     match health {
-        _ if broken_by_earlier_revision && !is_edited => Blame::Revision,
+        _ if blame_in_earlier_slot == Some(Blame::Revision) && !is_edited => Blame::Revision,
         Health::LongUnready => Blame::Parent,
         _ if is_edited || notes.failed_in_earlier_slot || notes.was_failing => Blame::InDoubt,
         Health::BrieflyUnready => Blame::Disruption,

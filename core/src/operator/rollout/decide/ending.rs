@@ -7,12 +7,12 @@ impl Case<'_> {
     pub(super) fn end(&self, ending: &RolloutEnding) -> Decision {
         let go_on = |phase| self.end_in_turn(phase, self.continued_trial(phase), ending);
         // With `may_roll_out`, a slot outlasts its revision, even under a hold.
-        let keeps_slot = !self.rules.gates_every_write() && self.parent.phase() == Some(RolloutPhase::Progressing);
+        let has_old_slot = !self.rules.gates_every_write() && self.parent.phase() == Some(RolloutPhase::Progressing);
         match self.position {
             _ if self.rules.is_current(self.parent) => self.end_after_success(ending),
             Position::Upgrading(phase) | Position::Reverting(phase) => go_on(phase),
             Position::Released if self.parent.is_in_turn() => go_on(RolloutPhase::Released),
-            Position::Held if keeps_slot => go_on(RolloutPhase::Progressing),
+            Position::Held if has_old_slot => go_on(RolloutPhase::Progressing),
             Position::AtRevision | Position::New => self.enter(RolloutPhase::Complete, Notes::default()),
             Position::Held | Position::Released | Position::Outdated => self.end_unchanged(ending),
         }
@@ -24,12 +24,11 @@ impl Case<'_> {
         if self.is_touched(ending) {
             notes.trial.touch();
         }
-        let is_paused = matches!(ending, RolloutEnding::Paused) && !self.parent.has_deleted_claim;
         let has_applied_workloads =
             self.parent.has_workload() && self.parent.children.iter().all(|it| it.is_applied || !it.is_workload);
         if self.parent.is_held() {
             self.enter(RolloutPhase::Held, notes)
-        } else if is_paused && self.trial_of_this_revision().is_sentinel {
+        } else if self.is_paused_by_reconciler(ending) && self.trial_of_this_revision().is_sentinel {
             self.end_paused_after_turn(notes)
         } else if notes.failed_in_earlier_slot && (ending.has_applied_all() || has_applied_workloads) {
             // Its workloads need no change, but it has to show that it works before it completes.
@@ -42,11 +41,16 @@ impl Case<'_> {
         }
     }
 
-    /// The parent waits for an administrator, and says nothing about the revision, so the others go on.
+    /// The parent waits for an administrator, as if paused. It says nothing about the revision, so the others go on.
     pub(super) fn stop_for_deleted_pvc(&mut self) -> Decision {
         self.slots.forget(self.key);
         let ending = &RolloutEnding::Paused;
         if self.parent.is_in_turn() { self.give_up_slot(ending) } else { self.end(ending) }
+    }
+
+    /// `stop_for_deleted_pvc` also ends as `Paused`, but that parent must not serve as a sentinel.
+    pub(super) fn is_paused_by_reconciler(&self, ending: &RolloutEnding) -> bool {
+        matches!(ending, RolloutEnding::Paused) && !self.parent.has_deleted_claim
     }
 
     /// True if something other than the revision, such as an edit or a pause, may explain how the reconcile has ended.

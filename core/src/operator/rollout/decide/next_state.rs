@@ -7,6 +7,8 @@
 //! | `Complete` | `v3` | v1, so that a rollback is recognized |
 //! | `Waiting`, `Held` | `v2 -> v3`, because its children are of v2 | v1 |
 //! | `Progressing`, `Repairing`, `Released` | `v1 -> v3`, because v2 has never worked for it | None |
+//!
+//! A parent that waits in a rollback, and has no v1 to note, gets the operator's own revision as `before`.
 
 use super::{Blame, Case, Decision, Notes, RolloutPhase, RolloutState, Trial, UNKNOWN_REVISION};
 
@@ -21,13 +23,15 @@ impl Case<'_> {
     }
 
     pub(super) fn store(&self, state: RolloutState) -> Decision {
-        let stored = self.parent.state.as_ref();
-        let is_stored = stored == Some(&state) && !self.parent.is_condition_overwritten;
-        // A holder that is `Repairing` for another revision needs a new slot.
-        let keeps_slot = self.parent.phase() == Some(RolloutPhase::Progressing) || !self.position.needs_slot();
-        let has_slot = keeps_slot && stored.is_some_and(|stored| self.rules.is_holder(stored));
-        let takes_slot = self.rules.is_holder(&state) && !has_slot;
+        let is_stored = self.parent.state.as_ref() == Some(&state) && !self.parent.is_condition_overwritten;
+        let takes_slot = self.rules.is_holder(&state) && !self.already_holds_slot();
         Decision { takes_slot, write: (!is_stored).then_some(state), ..Decision::default() }
+    }
+
+    fn already_holds_slot(&self) -> bool {
+        let Some(stored) = &self.parent.state else { return false };
+        let repairs_for_other_revision = stored.phase == RolloutPhase::Repairing && self.position.needs_slot();
+        self.rules.is_holder(stored) && !repairs_for_other_revision
     }
 
     pub(super) fn state_in(&self, phase: RolloutPhase, mut notes: Notes) -> RolloutState {
@@ -44,7 +48,7 @@ impl Case<'_> {
         notes.before = match previous {
             _ if phase.is_changing() || !self.rules.gates_every_write() => None,
             Some(previous) if previous != completed && previous != UNKNOWN_REVISION => Some(previous.into()),
-            // Only the other parents show this rollback, and only until they have arrived, so it is remembered.
+            // Only the other parents show this rollback, until they have arrived. This keeps `is_rollback` true.
             _ if phase.is_waiting() && self.is_rollback() => Some(revision.into()),
             _ => None,
         };

@@ -41,11 +41,12 @@ impl Case<'_> {
         if ending.has_applied_all() { self.complete(trial) } else { self.give_up_slot(ending) }
     }
 
-    /// False if its user may have stopped the Pods, and another parent has proven that the revision works.
+    /// True if it had Pods and has none, unless its user may have stopped them and the revision is proven.
     fn has_lost_pods(&self, trial: Trial, ending: &RolloutEnding) -> bool {
         // The cache may still have a workload that was just pruned.
         let has_pods = if ending.has_applied_all() { self.parent.has_applied_pods() } else { self.parent.has_pods() };
-        trial.had_pods && !has_pods && (trial.counts_as_success || !self.census.is_proven())
+        let is_excused = || !trial.counts_as_success && self.census.is_proven();
+        trial.had_pods && !has_pods && !is_excused()
     }
 
     pub(super) fn keep_slot(&self, phase: RolloutPhase, trial: Trial, recheck: Option<Duration>) -> Decision {
@@ -72,9 +73,9 @@ impl Case<'_> {
         let mut notes = Notes { has_skipped, children, fields, workloads, unready_since, ..Notes::default() };
 
         // The Pods of a paused parent run the revision, so they are checked for restarts.
-        let is_paused = !has_skipped && !self.parent.has_deleted_claim && !self.parent.is_held();
+        let is_only_paused = self.is_paused_by_reconciler(ending) && !self.parent.is_held();
         let had_slot = self.state_for_this_revision().is_some() && !self.parent.is_released_for(self.rules.revision());
-        if self.rules.gates_every_write() && is_paused && had_slot {
+        if self.rules.gates_every_write() && is_only_paused && had_slot {
             notes.trial = Trial { is_sentinel: true, is_spare: self.stored_notes.trial.is_spare, ..Trial::default() };
         }
         let state = self.state_in(self.parent.waiting_phase(), notes);

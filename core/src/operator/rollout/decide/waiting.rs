@@ -1,5 +1,5 @@
 //! What a parent reports while it waits for a slot. It is not ready if the wait withholds a change or a repair.
-//! Each function compares the parent with its `notes`, which describe it as it was when it began to wait.
+//! Its `notes` describe it as it was when it began to wait.
 
 use super::{Case, ChildWrite, Decision, Notes, RolloutEvent, RolloutPhase};
 use crate::operator::readiness::Readiness;
@@ -51,9 +51,11 @@ impl Case<'_> {
 
     /// True if its spec is edited, unless the last revision has tried that spec and failed before the wait began.
     pub(super) fn has_untried_edit(&self, notes: &Notes) -> bool {
+        // In the first refused reconcile, the stored phase is still `Complete`, and `Ready` is the last revision's.
         let begins_to_wait = self.parent.phase() == Some(RolloutPhase::Complete);
-        let has_edit_failed = begins_to_wait && notes.was_failing && self.parent.is_generation_observed();
-        self.parent.has_pending_edit() && !(has_edit_failed && self.rules.gates_every_write())
+        let has_spec_failed = notes.was_failing && self.parent.is_generation_observed();
+        let was_tried = self.rules.gates_every_write() && begins_to_wait && has_spec_failed;
+        self.parent.has_pending_edit() && !was_tried
     }
 
     /// Names a changed input, such as a rotated Secret, that may be meant for a child which has to wait.
@@ -67,10 +69,10 @@ impl Case<'_> {
     }
 
     /// If the reconciler wants other contents than when it was first refused, an input of that child has changed.
+    /// If an input had changed even before that refusal, no hash was noted, and that counts as other contents too.
     fn input_of(&self, refused: &ChildWrite, notes: &Notes) -> Option<String> {
         let first = notes.first_refused.as_ref().filter(|first| first.hash != NonZeroU64::new(refused.hash))?;
         Some(match self.parent.changed_inputs.first() {
-            // It had changed before that first refusal.
             Some(input) if first.hash.is_none() => format!("the input {}", input.id),
             Some(_) | None => format!("an input of {}", refused.id),
         })

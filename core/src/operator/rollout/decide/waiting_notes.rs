@@ -10,7 +10,6 @@ use core::num::NonZeroU64;
 const MAX_COUNTED: usize = 16;
 
 impl Case<'_> {
-    /// `refused` is the write that has to wait, if there is one.
     pub(super) fn waiting_notes(&self, refused: Option<&ChildWrite>) -> Notes {
         let parent = self.parent;
         let stored = self.stored_notes;
@@ -19,14 +18,11 @@ impl Case<'_> {
         let mut notes = if is_same_wait { stored.clone() } else { Notes::default() };
 
         // The children are noted when the wait begins, and once more when its first write is refused.
-        let is_first_note = notes == Notes::default();
+        let is_wait_noted = notes != Notes::default();
         if let Some(write) = refused.filter(|write| notes.first_refused.is_none() && can_store(&write.id)) {
-            // A parent that was ready in this wait has skipped the child so far, so no input of it was withheld.
-            let was_skipped = !is_first_note && parent.ready_since().is_some();
-            let hash = NonZeroU64::new(write.hash).filter(|_| was_skipped || parent.changed_inputs.is_empty());
-            notes.first_refused = Some(RefusedWrite { id: write.id.clone(), hash });
+            notes.first_refused = Some(self.first_refusal(write, is_wait_noted));
             self.note_children(&mut notes, refused);
-        } else if is_first_note {
+        } else if !is_wait_noted {
             self.note_children(&mut notes, refused);
         }
 
@@ -39,26 +35,40 @@ impl Case<'_> {
         if self.rules.gates_every_write() {
             notes.workloads = stored.workloads.max(Some(parent.running_workloads()));
             notes.fields = self.count_fields(&notes);
-            self.note_health(&mut notes, was_waiting);
+            self.note_health(&mut notes);
         }
         notes
     }
 
-    fn note_health(&self, notes: &mut Notes, was_waiting: bool) {
+    /// Notes the hash of `write`, so that a later change of an input shows as another hash. If a changed input is
+    /// withheld already, the hash may include it, so none is noted.
+    fn first_refusal(&self, write: &ChildWrite, is_wait_noted: bool) -> RefusedWrite {
+        // A parent that was ready in this wait has skipped the child so far, so no input of it was withheld.
+        let was_ready_in_wait = is_wait_noted && self.parent.ready_since().is_some();
+        let is_input_withheld = !self.parent.changed_inputs.is_empty() && !was_ready_in_wait;
+        RefusedWrite { id: write.id.clone(), hash: if is_input_withheld { None } else { NonZeroU64::new(write.hash) } }
+    }
+
+    fn note_health(&self, notes: &mut Notes) {
         let stored = self.stored_notes;
         let is_ready = self.was_ready_before_revision(notes);
-        let was_progressing = self.parent.phase() == Some(RolloutPhase::Progressing);
-        // `Ready` is also false while a change is withheld, so its time says nothing in a wait or before an admission.
-        let admitted_at = if was_progressing { self.parent.state_since() } else { 0 };
-        let reported = self.parent.ready().is_false().then(|| self.parent.ready_time().max(admitted_at));
-        let since = if was_waiting { stored.unready_since } else { reported };
-        notes.unready_since = (!is_ready).then_some(since.unwrap_or(self.census.now.as_secs()));
+        notes.unready_since = (!is_ready).then(|| self.known_unready_since().unwrap_or(self.census.now.as_secs()));
 
         let Trial { blame, crashed_before_turn, failed_after_success, .. } = stored.trial;
         let earlier_trial = Trial { blame, crashed_before_turn, failed_after_success, ..Trial::default() };
-        let had_slot = was_progressing || stored.failed_in_earlier_slot;
+        let had_slot = self.parent.phase() == Some(RolloutPhase::Progressing) || stored.failed_in_earlier_slot;
         notes.failed_in_earlier_slot = had_slot && (failed_after_success || !is_ready || notes.was_failing);
         notes.trial = if notes.failed_in_earlier_slot { earlier_trial } else { Trial::default() };
+    }
+
+    /// `Ready` is also false while a change is withheld, so its time says nothing in a wait or before an admission.
+    fn known_unready_since(&self) -> Option<u64> {
+        let reported = self.parent.ready().is_false().then(|| self.parent.ready_time());
+        match self.parent.phase() {
+            Some(RolloutPhase::Waiting | RolloutPhase::Held) => self.stored_notes.unready_since,
+            Some(RolloutPhase::Progressing) => reported.map(|time| time.max(self.parent.state_since())),
+            Some(RolloutPhase::Complete | RolloutPhase::Repairing | RolloutPhase::Released) | None => reported,
+        }
     }
 
     /// Whether the children are ready, apart from what this revision has done. A failed reconcile does not matter here.
@@ -81,12 +91,14 @@ impl Case<'_> {
         let others = children.iter().filter(|child| !child.is_workload);
         for child in workloads.chain(others).filter(|child| !child.is_orphan) {
             let Some(hash) = child.hash else { continue };
-            // A child that was applied without a slot is up to date, but a namesake in another API group shares its id.
-            // Then the applied one's hash is kept, because the reconciler gets far enough to create that one again.
+            // A child that was applied without a slot is up to date. Any other is noted once, with its hash.
             let is_refused = refused.is_some_and(|write| write.id == child.id);
-            if !is_refused && children.iter().all(|other| other.id != child.id || other.is_applied) {
+            let is_up_to_date = !is_refused && children.iter().filter(|it| it.id == child.id).all(|it| it.is_applied);
+            if is_up_to_date {
                 notes.add(&child.id, NotedChild::UpToDate);
-            } else if child.is_applied || !notes.children.contains_key(&child.id) {
+            } else if !notes.children.contains_key(&child.id) || child.is_applied {
+                // An applied child gets here if a namesake in another API group, which shares its id, has to wait.
+                // The applied one's hash wins, because the reconciler gets far enough to create that one again.
                 notes.add(&child.id, NotedChild::Existed(hash));
             }
         }

@@ -20,6 +20,7 @@ const LARGEST_SHARE: usize = 10;
 /// The order in which waiting parents get a slot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(in crate::operator::rollout) enum Rank {
+    /// A canary that is ready, and has failed neither in its reconciles nor in an earlier slot.
     Canary,
     /// It has failed at an earlier revision, of which this one may be the correction.
     FailedEarlier,

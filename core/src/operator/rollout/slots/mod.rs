@@ -95,7 +95,7 @@ impl Slots {
         self.reservations.cancel(key);
     }
 
-    /// A container of this [sentinel](Role::Sentinel) has restarted since it completed the revision.
+    /// A container of this [sentinel](Role::Sentinel) has restarted since it completed, or paused after its turn.
     pub(crate) fn report_crash(&mut self, key: Key) {
         self.crashed.entry(key).or_default();
     }
@@ -103,13 +103,14 @@ impl Slots {
     /// Extends the wait for the unseen and invited parents that are in the work queue, or were at the last call. They
     /// will be reconciled, even behind many that hang. Call it when a reconcile begins, and before [`Self::wake`].
     pub fn wait_for_queued(&mut self, now: Duration, is_queued: impl Fn(&Key) -> bool) {
-        let earlier = self.queued_unseen.take();
-        if earlier.is_some() {
+        let last_found = self.queued_unseen.take();
+        if last_found.is_some() {
             self.last_progress = now;
         }
-        // The search goes on from the last result, so that it does not visit all held parents in each call.
-        let later = earlier.into_iter().flat_map(|key| self.unseen.range(key..));
-        self.queued_unseen = later.chain(&self.unseen).find(|key| is_queued(key)).cloned();
+        // The unseen parents share one deadline, so one in the work queue is enough to keep waiting. The search starts
+        // at the last one found and wraps around, so that it does not visit all held parents in each call.
+        let from_last_found = last_found.into_iter().flat_map(|key| self.unseen.range(key..));
+        self.queued_unseen = from_last_found.chain(&self.unseen).find(|key| is_queued(key)).cloned();
 
         for (key, invitation) in &mut self.invited {
             let is_queued = is_queued(key);
@@ -197,7 +198,7 @@ impl Slots {
         !self.queue.is_empty() || !self.unseen.is_empty()
     }
 
-    /// True if the others wait for a write to this version of a complete parent, even if it has recovered.
+    /// True if the others wait for a write to this version of a complete or paused parent, even if it has recovered.
     pub(super) fn awaits_relapse(&self, key: &Key, parent: &Candidate) -> bool {
         self.crashed.contains_key(key)
             || self.reservations.get(key).is_some_and(|it| it.version.as_str() == parent.version)

@@ -123,11 +123,11 @@ impl<'a> ApplyChild<'a> {
     fn first_step(&mut self, machine: &mut Machine<'_>) -> Result<ApplyStep, Failure> {
         let is_left_out = mem::take(&mut machine.memory.child(&self.id).is_left_out);
         let entry = match (self.cached.as_deref().map(Cached::identity), &self.deleted) {
-            _ if self.kind.is_undecodable(&self.id.key) => CacheEntry::Undecodable,
+            _ if self.kind.is_undecodable(&self.id.key) => CacheEntry::Unknown,
             (Some((uid, version)), _) => CacheEntry::Present { uid, version },
             (None, Some(deleted)) => CacheEntry::Deleted(deleted.to_json()?),
-            // The cache's filter hides the object. As with one that does not decode, only the server knows its state.
-            (None, None) if is_left_out => CacheEntry::Undecodable,
+            // The last call has found the name in use, by an object that the cache's filter may hide.
+            (None, None) if is_left_out => CacheEntry::Unknown,
             (None, None) => CacheEntry::Missing,
         };
         Ok(self.apply.start(machine.clocks.now, entry))
@@ -296,10 +296,8 @@ impl<'a> ApplyChild<'a> {
     fn skip_terminating_namespace(&self, machine: &mut Machine<'_>, failure: Failure) -> Result<State, Failure> {
         let desired = self.apply.desired();
         let is_cluster_scoped = machine.parent.key.namespace().is_empty();
-        // A create-only child, whose marker has no hash, may have a generated value. The reconciler would take that
-        // for stored.
-        let is_create_only = || desired.hash() == 0;
-        let may_skip = machine.rules.form.is_reconciler() && is_cluster_scoped && !is_create_only();
+        // A create-only child may have a generated value, which the reconciler would take for stored.
+        let may_skip = machine.rules.form.is_reconciler() && is_cluster_scoped && !desired.is_create_only();
         if !may_skip || failure.refusal() != Refusal::NamespaceTerminating {
             return Err(failure);
         }
@@ -309,19 +307,21 @@ impl<'a> ApplyChild<'a> {
         Ok(State::ReadingSchema(machine.caches.child_state(self.id.clone(), content).into()))
     }
 
-    /// True if the cache shows no owner for a state that has one on the server.
+    /// True if the cached type or its transform drops `ownerReferences`. For example, the server returns version 7 of
+    /// the child with an owner, and the cache has version 7 without one.
     fn hides_owner(&self, applied: &Applied) -> bool {
         let Some(cached) = &self.cached else { return false };
-        let has_owner = match &applied.object {
+        let has_owner_on_server = match &applied.object {
             // `Apply` has found the cached version up to date, which includes its owner.
             ChildObject::Cached => true,
             ChildObject::Parsed(object) => {
                 let is_same_version = metadata(object).resource_version() == Some(cached.identity().1.as_str());
                 is_same_version && metadata(object).owners().next().is_some() && !applied.is_contested
             }
+            // The response to a write says nothing about the cached version.
             ChildObject::Response(_) => false,
         };
-        has_owner && self.apply.desired().has_owner() && !cached.has_controller()
+        has_owner_on_server && self.apply.desired().has_owner() && !cached.has_controller()
     }
 
     fn report_hidden_owners(&self, machine: &mut Machine<'_>) {

@@ -3,7 +3,7 @@
 use super::caches::{ChildCache, ChildRef};
 use super::failure::Failure;
 use super::machine::Machine;
-use crate::operator::children::{Child, Desired};
+use crate::operator::children::{Child, Desired, Stability};
 use crate::operator::view::metadata;
 use crate::selector::{FieldSelector, LabelSelector};
 use crate::time::Duration;
@@ -20,7 +20,7 @@ pub(super) fn register_child(machine: &mut Machine<'_>, child: Child) -> Result<
     let is_first = !machine.run.children.is_stated(&id);
     machine.run.children.state(&id, &desired).map_err(|why| Failure::Refused(cannot_apply(machine, &id, why)))?;
     if is_first && machine.rules.form.is_reconciler() {
-        let inputs = machine.run.reads.hash() ^ machine.parent.edition();
+        let inputs = inputs_hash(machine);
         check_stable_contents(machine, &id, desired.fingerprint, inputs)?;
     }
     check_installed(machine, &id)?;
@@ -91,6 +91,11 @@ pub(super) fn late_call(machine: &Machine<'_>, id: &ChildRef) -> Failure {
     Failure::Refused(cannot_apply(machine, id, why))
 }
 
+/// A hash of what may rightly change a child: the reconciler's reads, and the parent's spec, labels and annotations.
+pub(super) fn inputs_hash(machine: &Machine<'_>) -> u64 {
+    machine.run.reads.hash() ^ machine.parent.edition()
+}
+
 /// Fails if the child gets other contents in run after run although the inputs stay the same, as with a random
 /// password. `contents` and `inputs` are hashes.
 pub(super) fn check_stable_contents(
@@ -100,15 +105,16 @@ pub(super) fn check_stable_contents(
     inputs: u64,
 ) -> Result<(), Failure> {
     let record = machine.memory.child(id);
-    if record.churn.is_explained(contents, inputs) {
+    match record.churn.record(contents, inputs) {
         // Writes that follow changed inputs are not a hot loop, so they are counted afresh.
-        record.memory.writes = None;
+        Stability::FollowsInputs => record.memory.writes = None,
+        Stability::Tolerable => {}
+        Stability::Unstable => {
+            let why = "each reconcile gives it other contents; a generated value needs Child::create_only";
+            return Err(Failure::TryAgain(cannot_apply(machine, id, why)));
+        }
     }
-    if record.churn.admit(contents, inputs) {
-        return Ok(());
-    }
-    let why = "each reconcile gives it other contents; a generated value needs Child::create_only";
-    Err(Failure::TryAgain(cannot_apply(machine, id, why)))
+    Ok(())
 }
 
 /// Fails if the kind of the child or of the parent is optional and absent. That finishes the call, so pruning goes on.

@@ -17,7 +17,7 @@ pub(super) struct CleanupTime {
     tried_since: Option<Time>,
     last_active: Time,
     extension: Duration,
-    /// The [`QueueWait::server_slow_for`] of the last attempt.
+    /// The running total [`QueueWait::server_slow_for`], as it was when the last attempt began.
     server_slow_for: Duration,
 }
 
@@ -28,12 +28,15 @@ impl CleanupTime {
         now.since(*self.tried_since.get_or_insert(now))
     }
 
-    /// A worker has taken the parent.
+    /// Extends the deadline when a worker takes the parent.
+    ///
+    /// For example, the parent has waited for 8 s, and since the last attempt began, the total of the server's slow
+    /// time has grown from 10 s to 13 s. The extension is 3 s, or all 8 s if the parent was in the backlog.
     pub(super) fn left_queue(&mut self, wait: QueueWait) {
         // An event can have queued the parent while the last attempt still ran.
         let waited = wait.until.since(wait.from.max(self.last_active));
-        let slow_for = wait.server_slow_for.saturating_sub(self.server_slow_for);
-        let extension = if wait.was_demoted { waited } else { waited.min(slow_for) };
+        let slow_since_last_attempt = wait.server_slow_for.saturating_sub(self.server_slow_for);
+        let extension = if wait.was_demoted { waited } else { waited.min(slow_since_last_attempt) };
 
         self.extension += extension;
         self.tried_since = self.tried_since.map(|since| since + extension);

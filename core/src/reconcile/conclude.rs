@@ -59,17 +59,21 @@ impl<'a> Conclude<'a> {
         Conclude { cached, conclusion, children: None, state }
     }
 
-    /// Makes the conclusion final, judges the children, and goes on towards the write of the status.
-    fn judge(&mut self, machine: &mut Machine<'_>, failure: Option<Failure>) -> State<'a> {
+    /// Makes the conclusion final, and judges the children. `failure` is that of the library's own step before this.
+    fn judge(&mut self, machine: &mut Machine<'_>, failure: Option<Failure>) {
         let judged = match failure {
             Some(failure) => Err(failure),
             None => self.judge_children(machine),
         };
-        self.children = judged.unwrap_or_else(|failure| {
-            add_failure(machine, &mut self.conclusion, failure);
-            // If pruning has found no slot, the new conclusion is `AwaitingRollout`, which needs the children too.
-            self.judge_children(machine).unwrap_or_default()
-        });
+        self.children = match judged {
+            Ok(children) => children,
+            Err(failure) => {
+                add_failure(machine, &mut self.conclusion, failure);
+                // If pruning has found no slot, the new conclusion is `AwaitingRollout`, which needs the children too.
+                self.judge_children(machine).unwrap_or_default()
+            }
+        };
+
         if let Conclusion::Failed(Verdict::Retry(error)) = &mut self.conclusion {
             if machine.run.children.has_unreached() {
                 *error = format!("{error}; {NOT_REACHED_ADVICE}");
@@ -77,7 +81,9 @@ impl<'a> Conclude<'a> {
         }
         machine.memory.concluded(machine.clocks.now, self.conclusion.is_failure());
         report_to_plan(machine, &self.conclusion);
+    }
 
+    fn after_judging(&self, machine: &mut Machine<'_>) -> State<'a> {
         if machine.run.is_deselected() {
             return State::Publishing(Publish::start(machine, self.cached, &self.conclusion, None, None));
         }
@@ -111,7 +117,8 @@ impl Procedure for Conclude<'_> {
                 State::TellingRollout(rollout) => State::Judging(ready!(rollout.advance(machine)).err()),
                 State::Judging(failure) => {
                     let failure = failure.take();
-                    self.judge(machine, failure)
+                    self.judge(machine, failure);
+                    self.after_judging(machine)
                 }
                 State::ReadingVolumeRecord => {
                     let parent = ready!(machine.stored_parent())?.unwrap_or_default();
@@ -157,11 +164,16 @@ fn after_reconciler<'a>(
         Conclusion::AwaitingRollout(_) => return RecreateChildren::start(machine).map(State::Recreating),
         Conclusion::Waiting(..) => RolloutEnding::Waiting,
         Conclusion::Paused(_) => RolloutEnding::Paused,
-        Conclusion::Failed(_) if *verdict == Verdict::Done && is_partial_failure(machine) => return prune(machine),
+        Conclusion::Failed(_) if has_ignored_failed_apply(machine, verdict) => return prune(machine),
         Conclusion::Failed(_) => RolloutEnding::Failed,
         Conclusion::Retrying(_) => return Ok(State::Judging(None)),
     };
     AskRollout::end(machine, ending).map(State::TellingRollout)
+}
+
+/// True if the reconciler has returned complete, and only applies have failed that leave the rest fit for pruning.
+fn has_ignored_failed_apply(machine: &Machine<'_>, verdict: &Verdict) -> bool {
+    *verdict == Verdict::Done && is_partial_failure(machine)
 }
 
 fn prune<'a>(machine: &mut Machine<'_>) -> Result<State<'a>, Failure> {

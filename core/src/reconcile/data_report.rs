@@ -35,28 +35,28 @@ impl DataReport {
             return DataReport::default();
         }
         let volumes = Volumes::of(machine);
-        let parent = with_conditions(machine, cached);
-        // The claims may have arrived too late for a read of the record. Their events run the parent again.
-        let is_record_known = parent.is_some();
-        let parent = parent.unwrap_or_default();
+        // `None` if the cached type hides the conditions, or the parent has none, and no read has shown them.
+        let known_parent = with_conditions(machine, cached);
+        let parent = known_parent.as_ref().unwrap_or(&Value::Null);
         let intact_type = machine.rules.data_intact_type();
         let record_type = format!("{intact_type}Notes");
 
-        let mut record = updated_record(machine, &volumes, condition(&parent, &record_type).message());
-        let replaced = record.compare(volumes.claims(), metadata(&parent).annotation(ACCEPTED).unwrap_or_default());
-        let replaced = replaced.map(|it| Readiness::failed("VolumeReplaced", it.describe(&machine.kubectl_name())));
+        let mut record = updated_record(machine, &volumes, condition(parent, &record_type).message());
+        let replaced = find_replaced_volume(machine, &volumes, parent, &mut record);
         let mut report = DataReport::from_findings(machine, &volumes, replaced, has_failed);
         if volumes.is_loading {
-            report.keep_stored_findings(machine, &parent);
+            report.keep_stored_findings(machine, parent);
         }
         if report.lost_data.is_some() || report.warning.is_some() {
             machine.run_after(RECHECK_INTERVAL);
         }
 
-        if is_record_known {
+        // A record that was not read must not be overwritten. The claims may have arrived too late for that read, and
+        // their events run the parent again.
+        if known_parent.is_some() {
             let record = record.message().map(|message| Condition::new(&record_type, true, "Recorded", message));
-            report.conditions.extend(write_or_remove(&parent, intact_type, report.warning.clone()));
-            report.conditions.extend(write_or_remove(&parent, record_type, record));
+            report.conditions.extend(write_or_remove(parent, intact_type, report.warning.clone()));
+            report.conditions.extend(write_or_remove(parent, record_type, record));
         }
         report
     }
@@ -100,6 +100,18 @@ fn updated_record(machine: &Machine<'_>, volumes: &Volumes, stored: &str) -> Vol
         record.retain(volumes.sets.iter().map(|set| &set.key).chain(skipped));
     }
     record
+}
+
+/// The finding about a claim that has another volume than in `record`, unless an annotation of `parent` accepts that.
+fn find_replaced_volume(
+    machine: &Machine<'_>,
+    volumes: &Volumes,
+    parent: &Value,
+    record: &mut VolumeRecord,
+) -> Option<Readiness> {
+    let accepted = metadata(parent).annotation(ACCEPTED).unwrap_or_default();
+    let replaced = record.compare(volumes.claims(), accepted)?;
+    Some(Readiness::failed("VolumeReplaced", replaced.describe(&machine.kubectl_name())))
 }
 
 /// True if only the server can show the volume record, because the parent's cached type has no conditions.

@@ -51,17 +51,15 @@ pub(super) fn timer_after(machine: &Machine<'_>, conclusion: &Conclusion) -> Tim
 }
 
 impl Diagnose {
-    /// Returns `None` if no diagnosis applies. `children` is their readiness, if the conclusion needs that.
+    /// Returns `None` if no diagnosis applies, or if one of the workloads cannot be read. `children` is their
+    /// readiness, if the conclusion needs that.
     pub(super) fn start(
         machine: &mut Machine<'_>,
         parent: &dyn Cached,
         conclusion: &Conclusion,
         children: Option<&Readiness>,
     ) -> Option<Self> {
-        // Forget the timers of the last run, even if no diagnosis follows. `due_request` sets those that are still due.
-        for inquiry in machine.memory.children_mut().iter_mut().filter_map(|record| record.inquiry.as_mut()) {
-            inquiry.unschedule();
-        }
+        reset_timers(machine.memory);
         let shows_progress = conclusion.needs_children() || matches!(conclusion, Conclusion::Waiting(..));
         if !shows_progress || machine.run.is_plan() || machine.parent.is_terminating {
             return None;
@@ -73,15 +71,12 @@ impl Diagnose {
             return None;
         }
 
-        // A workload that is not diagnosed counts as ready, and its inquiry forgets the cause.
-        for record in machine.memory.children_mut() {
-            let Some(inquiry) = &mut record.inquiry else { continue };
-            if unready.iter().all(|child| child.id != record.id) {
-                inquiry.ready();
-            }
-        }
+        forget_ready(machine.memory, &unready);
         for child in &unready {
-            record_unready(machine, parent, child)?;
+            let is_readable = record_unready(machine, parent, child);
+            if !is_readable {
+                return None;
+            }
         }
         Some(Diagnose { unready, timer: timer_after(machine, conclusion), state: State::Idle })
     }
@@ -116,21 +111,38 @@ impl Procedure for Diagnose {
     }
 }
 
-/// Brings the inquiry of an unready workload up to date. Returns `None` if the workload cannot be read.
-fn record_unready(machine: &mut Machine<'_>, parent: &dyn Cached, child: &ChildState) -> Option<()> {
+/// Forgets the timers of the last run, even if no diagnosis follows. [`due_request`] sets those that are still due.
+fn reset_timers(memory: &mut ParentMemory) {
+    for inquiry in memory.children_mut().iter_mut().filter_map(|record| record.inquiry.as_mut()) {
+        inquiry.unschedule();
+    }
+}
+
+/// Forgets the cause of each workload that is not among `unready`.
+fn forget_ready(memory: &mut ParentMemory, unready: &VecDeque<Arc<ChildState>>) {
+    for record in memory.children_mut() {
+        let Some(inquiry) = &mut record.inquiry else { continue };
+        if unready.iter().all(|child| child.id != record.id) {
+            inquiry.ready();
+        }
+    }
+}
+
+/// Brings the inquiry of an unready workload up to date. Returns false if the workload cannot be read.
+fn record_unready(machine: &mut Machine<'_>, parent: &dyn Cached, child: &ChildState) -> bool {
     // After a successful run, the stored `Ready` has no cause but those that this process knows.
     let is_first_sight = !machine.memory.has_succeeded() && machine.memory.child(&child.id).inquiry.is_none();
     let stored = if is_first_sight && !child.was_changed { stored_cause(machine, parent, &child.id) } else { None };
 
     let inquiry = inquiry(machine.memory, &child.id);
     if !is_known(inquiry, child) {
-        let workload = child.masked(Inquiry::FIELDS).ok()??;
+        let Ok(Some(workload)) = child.masked(Inquiry::FIELDS) else { return false };
         inquiry.unready(machine.clocks.now, metadata(&workload));
     }
     if let Some(cause) = stored {
         inquiry.message = cause;
     }
-    Some(())
+    true
 }
 
 /// The cause that an earlier process has found for `id`. The stored `Ready` is the only record of it. It is repeated

@@ -92,6 +92,15 @@ fn other_writer<'a>(machine: &mut Machine<'_>, live: &'a Value, next: u64) -> Op
 
 /// The field manager, other than those of the controller `manager`, that owns the `Ready` of `parent`. `own_hashes` are
 /// the [`condition_hash`]es of the controller's last and next `Ready`, if they are known.
+///
+/// The CRD decides whether each condition has its own owners, or only the whole list has. The first row that applies:
+///
+/// | The parent | The owner is the first other manager that owns |
+/// |---|---|
+/// | has owners for `Ready` itself | its status or its reason |
+/// | shows no write of `Ready` by this controller | any part of the status |
+/// | has a `Ready` that says what ours does | (there is no other owner) |
+/// | is any other | the list of conditions |
 fn ready_owner<'a>(parent: &'a Value, manager: &str, own_hashes: &[u64]) -> Option<&'a str> {
     let stored = Some(condition(parent, "Ready")).filter(|stored| stored.exists())?;
     let status_manager = status_manager(manager);
@@ -99,7 +108,6 @@ fn ready_owner<'a>(parent: &'a Value, manager: &str, own_hashes: &[u64]) -> Opti
     let entries = || metadata(parent).managed_fields();
     let mut others = entries().filter(|entry| !is_ours(*entry));
 
-    // The CRD decides whether each condition has its own owners, or only the whole list has.
     let is_owned_by_item = entries().any(|entry| !ready_fields(entry).is_null());
     // The library writes the generation only with `Ready`. Owning the list may come from any reported condition.
     let has_written_ready =
@@ -119,6 +127,20 @@ fn ready_owner<'a>(parent: &'a Value, manager: &str, own_hashes: &[u64]) -> Opti
 
 impl Origin {
     /// Judges the `Ready` of `parent`, which has this [`ready_owner`]. At `last_own_write`, it was still ours.
+    ///
+    /// A copy from a backup is *old*: its last transition is from before the parent's creation, or before our last
+    /// write. It *says the same* if it is the library's plain success, or has one of the `own_hashes`. The first row
+    /// that applies:
+    ///
+    /// | The condition | Origin |
+    /// |---|---|
+    /// | has no `observedGeneration` | `Foreign` |
+    /// | is old, and says the same or has one of the [`LIBRARY_REASONS`] | `Restored` |
+    /// | is old and true | `Foreign` |
+    /// | is old | `Unclear` |
+    /// | belongs to another operator that uses this library | `Foreign` |
+    /// | says the same, or is not true and is about another generation | `Unclear` |
+    /// | is any other | `Foreign` |
     fn of(parent: &Value, owner: &str, own_hashes: &[u64], last_own_write: Option<u64>) -> Self {
         let stored = condition(parent, "Ready");
         // The library writes the generation into each condition.
@@ -127,7 +149,6 @@ impl Origin {
         }
         let success = condition_hash(ConditionView(&json!({"status": "True", "reason": "Ready"})));
         let says_the_same = condition_hash(stored) == success || own_hashes.contains(&condition_hash(stored));
-        // A copy from a backup has a last transition from before the parent's creation, or before our last write.
         let old_before = metadata(parent).created().seconds().max(last_own_write);
         let is_old = stored.last_transition().seconds().zip(old_before).is_some_and(|(since, limit)| since < limit);
 
@@ -138,10 +159,9 @@ impl Origin {
             // `End::waiting` can give a false `Ready` of ours any reason.
             return if stored.is_true() { Origin::Foreign } else { Origin::Unclear };
         }
-        // The name of the manager shows another operator that uses this library.
-        let is_operator = owner.ends_with(&status_manager(""));
+        let uses_this_library = owner.ends_with(&status_manager(""));
         let is_outdated_wait = !stored.is_true() && !stored.observes(parent);
-        if !is_operator && (says_the_same || is_outdated_wait) { Origin::Unclear } else { Origin::Foreign }
+        if !uses_this_library && (says_the_same || is_outdated_wait) { Origin::Unclear } else { Origin::Foreign }
     }
 }
 

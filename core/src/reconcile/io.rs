@@ -84,7 +84,7 @@ pub enum Notice {
     /// The status is written again and again.
     StatusRewritten { rival: String },
     /// The server has rejected an apply of the status with this error, so only patches write it.
-    ClaimRejected(String),
+    StatusApplyRejected(String),
     /// These status fields are only in memory.
     Unsaved(Value),
     /// Log this mistake of the reconciler.

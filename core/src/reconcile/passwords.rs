@@ -4,7 +4,7 @@
 //! create-only Secret `password` to `credentials`, which gets a new value. The annotation [`GENERATED`] of
 //! `credentials` then records when it was made, and that `password` is its *predecessor*.
 
-use super::caches::{ChildRef, ChildState};
+use super::caches::ChildRef;
 use super::machine::Machine;
 use super::volumes::{Set, Volumes, latest_child, protecting_cache, watches_claims};
 use crate::object::{Key, Resource};
@@ -41,12 +41,19 @@ pub(super) fn annotate_generated_secret(
 fn used_secrets(machine: &Machine<'_>) -> Vec<String> {
     let volumes = Volumes::of(machine);
     let children = &machine.run.children;
-    // A StatefulSet that was applied first no longer shows what it required, so any unwanted Secret counts then.
-    let is_changed_set = |child: &ChildState| child.was_changed && protecting_cache(machine, &child.id).is_some();
-    let has_changed_set = children.applied().iter().any(|child| is_changed_set(child));
-    let is_unwanted = |name: &str| children.wanted().all(|id| id.key.name() != name);
-    let was_used = |name: &&str| is_required(&volumes, name) || (has_changed_set && is_unwanted(name));
-    machine.memory.created.secrets().filter(was_used).map(String::from).collect()
+    let has_changed_set =
+        children.applied().iter().any(|child| child.was_changed && protecting_cache(machine, &child.id).is_some());
+
+    let mut used = Vec::new();
+    for name in machine.memory.created.secrets() {
+        let is_still_used = is_required(&volumes, name);
+        // A StatefulSet that this reconcile has changed does not show what it required, so any unwanted Secret counts.
+        let may_have_been_used = has_changed_set && children.wanted().all(|id| id.key.name() != name);
+        if is_still_used || may_have_been_used {
+            used.push(name.into());
+        }
+    }
+    used
 }
 
 /// The most serious finding about a generated Secret. Each is compared with the oldest claim of its StatefulSet.

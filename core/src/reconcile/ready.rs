@@ -38,6 +38,19 @@ pub(super) struct Ready {
 }
 
 /// Decides `Ready`, whose type is `ready_type`. Returns `None` if it stays as it is.
+///
+/// This function only chooses among finished conditions. Their reasons and messages come from:
+///
+/// | Condition | Source |
+/// |---|---|
+/// | `lost_data` | `DataReport::of` |
+/// | `second_installation` | `ready_facts.rs` |
+/// | `conclusion` | `Conclusion::ready`, with the children's readiness from `readiness.rs` |
+/// | `StatusFieldDropped`, or the reconciler's own | `report` |
+///
+/// [`Details::add_to`] and `withhold_progress` adjust the conclusion's words first. `Begin::report_finalizers`,
+/// `Publish::not_written` and `WriteReport::overdue` pass a `conclusion` of their own. `FollowUp` does not call this
+/// function: it writes the progress that was withheld.
 pub(super) fn decide_ready(facts: &ReadyFacts, report: &StatusReport, ready_type: &str) -> Option<Ready> {
     let of_facts = facts.most_urgent()?.clone();
     // If the server has dropped a status field, `StatusFieldDropped` wins. It keeps the message of an unready fact.

@@ -214,18 +214,18 @@ impl AskRollout {
             return Ok(Clearance::Proceed);
         }
 
-        // An admission covers the rest of the reconcile. A decision can also allow this one call without admitting.
         let is_question = matches!(self.event, RolloutEvent::MayRollOut);
-        if decision.is_admitted {
-            let is_slot_unused = decision.takes_slot && is_question;
-            turn.admit(is_slot_unused);
-        } else if !decision.is_allowed {
-            turn.wait(decision.obstacle, decision.missing);
+        if decision.is_allowed {
+            // An admission covers the rest of the reconcile. Without one, only this call is allowed.
+            if decision.is_admitted {
+                let is_slot_unused = decision.takes_slot && is_question;
+                turn.admit(is_slot_unused);
+            }
+            return Ok(Clearance::Proceed);
         }
 
-        if decision.is_allowed {
-            Ok(Clearance::Proceed)
-        } else if is_question {
+        turn.wait(decision.obstacle, decision.missing);
+        if is_question {
             Ok(Clearance::Wait)
         } else {
             machine.run.calls.defer();
@@ -332,14 +332,14 @@ fn is_gated(machine: &Machine<'_>) -> bool {
     if machine.caches.fleet().is_none() {
         return false;
     }
+    let turn = &machine.run.turn;
     match machine.rules.form {
         Form::Reconciler => true,
-        // The reconciler decides what comes before `may_roll_out`, and what it does if that returns false.
-        Form::Older => {
-            let turn = &machine.run.turn;
-            let was_told_to_wait = turn.is_waiting() && !machine.run.calls.has_deferred();
-            turn.has_asked() && !was_told_to_wait
-        }
+        // The reconciler decides what comes before `may_roll_out`.
+        Form::Older if !turn.has_asked() => false,
+        // It also decides what follows if that returns false. After a deferred call, the library keeps asking.
+        Form::Older if turn.is_waiting() => machine.run.calls.has_deferred(),
+        Form::Older => true,
     }
 }
 

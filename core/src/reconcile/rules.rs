@@ -53,6 +53,7 @@ impl Policy {
 /// | The rollout is asked | before a child is written or pruned | by `may_roll_out`, and for changes after that |
 /// | A child that holds data | is neither pruned nor created twice, unless the user allows it | is like any other |
 /// | A child that differs in each run | fails the call after some runs | is written each time |
+/// | Shared fields that differ in each run | fail the call after some runs | do so too |
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Form {
     /// The controller was started with `Controller::reconcile`.

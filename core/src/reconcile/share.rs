@@ -7,7 +7,9 @@
 //! The object is not a child: the parent owns only some of its fields, through a field manager of its own.
 
 use super::caches::{ChildContent, ChildRef, ChildState};
-use super::child_call::{NAME_POLL_INTERVAL, cannot_apply, check_installed, check_stable_contents, open_call, watch};
+use super::child_call::{
+    NAME_POLL_INTERVAL, cannot_apply, check_installed, check_stable_contents, inputs_hash, open_call, watch,
+};
 use super::children::is_same_resource;
 use super::failure::{ErrorClass, Failure};
 use super::machine::{Machine, Outcome, Procedure};
@@ -155,8 +157,7 @@ fn register(machine: &mut Machine<'_>, child: Child) -> Result<(ChildRef, Shared
     let contents = hash(&fields.body);
     machine.run.children.share(&id, contents).map_err(|why| Failure::Refused(cannot_apply(machine, &id, why)))?;
     // A write to the parent is an edit of it, which must not explain the next write.
-    let reads = machine.run.reads.hash();
-    let inputs = if is_parent { reads } else { reads ^ parent.edition() };
+    let inputs = if is_parent { machine.run.reads.hash() } else { inputs_hash(machine) };
     check_stable_contents(machine, &id, contents, inputs)?;
     check_installed(machine, &id)?;
     Ok((id, fields))

@@ -59,6 +59,13 @@ enum Recovery {
 }
 
 /// The fields whose ownership was given up. Each [`Recovery::Abandon`] moves on to a later variant.
+///
+/// For example, a removal covers the fields `a`, `b` and `c`, and the server allows only that of `c`:
+///
+/// 1. The apply is rejected because of `a`. That field is given up (`Named`), and the apply is repeated.
+/// 2. It is rejected because of `b`. Both `b` and `c` are given up (`All`), and the removal ends.
+///
+/// An apply that also sets fields fails at the second rejection instead.
 #[derive(Clone, Copy, PartialEq)]
 enum Abandoned {
     Nothing,

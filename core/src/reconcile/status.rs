@@ -1,8 +1,8 @@
 //! [`WriteStatus`]: sends the requests that a [`StatusWrite`] asks for, unless the memory shows that there are none.
 //!
-//! A merge patch changes the values, but owns only those that it changes. An apply, which `StatusWrite` calls a claim,
-//! changes no value and takes the ownership of the others. A *migration* updates the API versions in the parent's
-//! `managedFields`, because applies fail once the CRD drops a version that those name.
+//! A merge patch changes the values, but owns only those that it changes. An apply changes no value and takes the
+//! ownership of the others. A *migration* updates the API versions in the parent's `managedFields`, because applies
+//! fail once the CRD drops a version that those name.
 //!
 //! The requests need the parent as the server has it. The first row that applies decides where that comes from:
 //!
@@ -16,8 +16,16 @@
 //!
 //! ```text
 //! Reading ─► Probing ─► Migrating ─► Applying ─► Patching ─► Applying ─► Stored      each only if it is needed
-//!    ▲──────────── conflict ─────────────┘           └─ 404 ─► CheckingExistence
+//!    ▲          ▲─ dropped version ─────┤           └─ 404 ─► CheckingExistence
+//!    └──────────── conflict ────────────┘
 //! ```
+//!
+//! A migration has two causes. It changes nothing in a plan, if it finds nothing to update, or if it is rejected.
+//!
+//! | The cause | After a change | After no change |
+//! |---|---|---|
+//! | `managedFields` show that one is due, and none was tried | the requests begin | the requests begin |
+//! | an apply meets a dropped version, for the first time since the read | it is sent again | it is given up |
 
 use super::caches::Cached;
 use super::failure::{ErrorClass, Failure};
@@ -56,9 +64,9 @@ pub(super) struct WriteStatus {
     conflicts: u32,
     /// A response has shown another status than the one before it.
     has_changed: bool,
-    /// A migration was tried. Only a failed apply starts another, so that two writers with different API versions
-    /// cannot take turns for ever.
-    has_migrated: bool,
+    /// It is remembered for later writes. Once it is set, only a failed apply starts a migration, so that two writers
+    /// with different API versions cannot take turns for ever.
+    has_tried_migration: bool,
     /// Since the last read, an apply has failed because `managedFields` name an API version that the CRD has dropped.
     has_met_dropped_version: bool,
 }
@@ -114,7 +122,7 @@ impl WriteStatus {
             rival: None,
             conflicts: 0,
             has_changed: false,
-            has_migrated: last.is_some_and(|last| last.has_migrated),
+            has_tried_migration: last.is_some_and(|last| last.has_tried_migration),
             has_met_dropped_version: false,
         };
         this.yield_foreign_ready(machine);
@@ -197,7 +205,7 @@ impl WriteStatus {
 
     fn is_migration_due(&self, machine: &Machine<'_>) -> bool {
         let api_version = machine.rules.parents.api_version();
-        !self.has_migrated && ParentMigration::is_due(&self.live, &api_version, &machine.parent.manager)
+        !self.has_tried_migration && ParentMigration::is_due(&self.live, &api_version, &machine.parent.manager)
     }
 
     fn start_migration(&mut self, machine: &mut Machine<'_>) -> State {
@@ -219,7 +227,7 @@ impl WriteStatus {
 
     /// Goes on although nothing was migrated. An apply that has needed the migration is given up.
     fn without_migration(&mut self, machine: &mut Machine<'_>) -> State {
-        self.has_migrated = true;
+        self.has_tried_migration = true;
         if self.has_met_dropped_version { self.after_apply(machine) } else { self.send_next(machine) }
     }
 
@@ -256,7 +264,7 @@ impl WriteStatus {
             return Ok(if is_first { self.start_migration(machine) } else { self.after_apply(machine) });
         }
         if failure.is(ErrorClass::Rejected) {
-            machine.notify(Notice::ClaimRejected(failure.to_string()));
+            machine.notify(Notice::StatusApplyRejected(failure.to_string()));
             return Ok(self.after_apply(machine));
         }
         self.write_failed(machine, failure)
@@ -325,7 +333,7 @@ impl WriteStatus {
             fingerprint: None,
             digest: None,
             fields: self.fields.clone(),
-            has_migrated: self.has_migrated,
+            has_tried_migration: self.has_tried_migration,
         }
     }
 }
@@ -351,7 +359,7 @@ impl Procedure for WriteStatus {
                 State::Migrating => match ready!(machine.object()) {
                     Ok(live) => {
                         self.live = live;
-                        self.has_migrated = true;
+                        self.has_tried_migration = true;
                         self.send_next(machine)
                     }
                     Err(failure) => self.migration_failed(machine, failure)?,

@@ -36,14 +36,16 @@ pub(super) fn status_change(before: &Value, after: &Value, now: u64) -> StatusCh
 
     let changed =
         members(&after["status"]).filter(|(name, new)| *name != "conditions" && before["status"][name] != **new);
-    let fields = changed.map(|(name, new)| StatusChange {
+    let fields = Vec::from_iter(changed.map(|(name, new)| StatusChange {
         field: format!("status.{name}"),
         may_be_clock: changes_only_times(&before["status"][name], new, now),
-    });
+    }));
     // The fields count as a clock only if all of them do, since a step that also records its time is progress.
-    changes.extend(fields.min_by_key(|change| change.may_be_clock));
+    let progress = fields.iter().find(|change| !change.may_be_clock);
+    changes.extend(progress.or(fields.first()).cloned());
 
-    let change = changes.into_iter().max_by_key(|change| change.may_be_clock);
+    let clock = changes.iter().rfind(|change| change.may_be_clock);
+    let change = clock.or(changes.last()).cloned();
     change.unwrap_or_else(|| StatusChange { field: "the status".into(), may_be_clock: false })
 }
 

@@ -35,7 +35,7 @@ pub(super) struct StatusRecord {
     /// The fields of the last successful write.
     pub(super) fields: Option<StatedFields>,
     /// This process has migrated the object's `managedFields`, or was not allowed to.
-    pub(super) has_migrated: bool,
+    pub(super) has_tried_migration: bool,
 }
 
 /// How the cached parent relates to this controller's last write of its status.

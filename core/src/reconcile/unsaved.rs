@@ -99,7 +99,18 @@ impl<'a> SaveEarlierReport<'a> {
         Ok(Some(SaveEarlierReport { write: WriteReport::new(cached, unsaved.report.clone(), None), unsaved }))
     }
 
-    /// Decides whether the run can go on although the fields still cannot be written.
+    /// Decides whether the run can go on although the fields still cannot be written. The first row that applies:
+    ///
+    /// | The case | [`Saved`] |
+    /// |---|---|
+    /// | the parent is being deleted, the controller has a finalizer, and the fields predate an edit | `InMemory` |
+    /// | the failure is not a rejection | none: the run fails |
+    /// | the fields are invalid, the spec was edited since the last run, and the parent stays | `Nowhere` |
+    /// | the fields are invalid | `InMemory` |
+    /// | the fields predate an edit, and the failure is not a missing permission | `InMemory` |
+    /// | any other | none: the run fails |
+    ///
+    /// [`SaveHistory`] defines *invalid* and *predate an edit*.
     fn after_failure(&self, machine: &Machine<'_>, failure: Failure) -> Result<Saved, Failure> {
         let parent = machine.parent;
         let history = self.unsaved.history;

@@ -28,6 +28,7 @@ const LONGEST_DELAY: Duration = Duration::from_secs(60);
 const REPORTED_SCORE: u32 = FREE_SCORE + 2;
 
 /// A part of the status that a write has changed.
+#[derive(Clone)]
 pub struct StatusChange {
     /// Its name, for people.
     pub(crate) field: String,

@@ -24,18 +24,31 @@ pub(crate) struct Churn {
     changes: u8,
 }
 
-impl Churn {
-    /// True if both the contents and the hash of the inputs differ from the last ones.
-    pub(crate) fn is_explained(&self, fingerprint: u64, inputs: u64) -> bool {
-        fingerprint != self.fingerprint && inputs != self.inputs
-    }
+/// How a child's desired contents compare with those of the last reconciles.
+#[derive(PartialEq)]
+pub(crate) enum Stability {
+    /// Both the contents and the inputs have changed.
+    FollowsInputs,
+    /// The contents are the same, or have had at most [`MAX_CHANGES`] unexplained changes in a row.
+    Tolerable,
+    /// The contents keep changing although the inputs do not, so they must not be written.
+    Unstable,
+}
 
-    /// Records the contents that a reconcile states. Returns false if they must not be written.
-    pub(crate) fn admit(&mut self, fingerprint: u64, inputs: u64) -> bool {
+impl Churn {
+    /// Records the contents that a reconcile states, with the hash of its inputs.
+    pub(crate) fn record(&mut self, fingerprint: u64, inputs: u64) -> Stability {
+        let is_explained = fingerprint != self.fingerprint && inputs != self.inputs;
         let is_unexplained = fingerprint != self.fingerprint && inputs == self.inputs;
         let changes = if is_unexplained { self.changes.saturating_add(1) } else { 0 };
         *self = Churn { fingerprint, inputs, changes };
-        changes <= MAX_CHANGES
+        if is_explained {
+            Stability::FollowsInputs
+        } else if changes <= MAX_CHANGES {
+            Stability::Tolerable
+        } else {
+            Stability::Unstable
+        }
     }
 }
 
@@ -46,13 +59,13 @@ mod tests {
     #[test]
     fn contents_that_never_repeat_are_refused_until_they_do() {
         let mut churn = Churn::default();
-        let admitted = [1, 2, 3, 4, 5, 6, 6, 7].map(|fingerprint| churn.admit(fingerprint, 1));
+        let admitted = [1, 2, 3, 4, 5, 6, 6, 7].map(|fingerprint| churn.record(fingerprint, 1) != Stability::Unstable);
         assert_eq!(admitted, [true, true, true, true, false, false, true, true]);
     }
 
     #[test]
     fn changed_inputs_explain_any_number_of_changes() {
         let mut churn = Churn::default();
-        assert!((1..20).all(|edit| churn.admit(edit, edit)));
+        assert!((1..20).all(|edit| churn.record(edit, edit) == Stability::FollowsInputs));
     }
 }

@@ -142,7 +142,7 @@ impl Desired {
         self.rendered.bodies.hash()
     }
 
-    pub(super) fn is_create_only(&self) -> bool {
+    pub(crate) fn is_create_only(&self) -> bool {
         self.policy.is_create_only()
     }
 

@@ -59,7 +59,7 @@ pub use apply::{Apply, ApplyMode, PatchFormat, PlannedWrite, Purpose, Setting};
 pub use apply::{ApplyRequest, ApplyResponse, ApplyStep, CacheEntry};
 pub use candidates::can_be_child;
 pub use child::{Child, Dependents, IntoChild};
-pub(crate) use churn::Churn;
+pub(crate) use churn::{Churn, Stability};
 pub(crate) use coverage::{count_owned_fields, is_built_in_group};
 pub(crate) use created::CreatedChildren;
 pub use deletion::Deletion;

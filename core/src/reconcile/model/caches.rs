@@ -263,8 +263,8 @@ impl Caches for Informers {
 }
 
 impl SharedPace for Informers {
-    fn request(&self, since_turn: Option<Duration>) -> Permit {
-        self.pace.lock().unwrap().request(self.now(), since_turn)
+    fn request(&self, since_reservation: Option<Duration>) -> Permit {
+        self.pace.lock().unwrap().request(self.now(), since_reservation)
     }
     fn request_events(&self, ticket: &EventTicket) -> Option<Duration> {
         self.event_turns.lock().unwrap().request(self.now(), ticket)

@@ -1,11 +1,22 @@
 //! [`Prune`]: deletes the children that a reconcile does not want, and removes the shared fields that it does not want.
 //!
+//! Nothing is pruned if:
+//!
+//! - a `Reconciler` waits, pauses or returns an error (`conclude.rs`);
+//! - a call of `apply_child` has failed or was not awaited, except after a partial failure (`partial_failure.rs`);
+//! - an earlier run of the same spec has called `apply_child` after its return, and this run does not want that child;
+//! - the parent waits in the rollout, a StatefulSet to delete has a claim that is being deleted, or a read fails
+//!   (`decide.rs`);
+//! - the parent has changed on the server, or a kind of children was installed or removed (`confirm.rs`).
+//!
+//! The children of a parent that is being deleted are left to the garbage collector, except by `delete_children`.
+//!
 //! A *candidate* is an object that the parent controls, or on which it has shared fields, and that the reconciler has
 //! neither applied nor skipped. The first row that applies decides what becomes of it:
 //!
 //! | The candidate | Decision | Decided in |
 //! |---|---|---|
-//! | may still be wanted, because an apply has failed | `Keep`, for one of three reasons | `partial_failure.rs` |
+//! | may still be wanted: an apply has failed, or has met a namespace being deleted | `Keep` | `partial_failure.rs` |
 //! | is another's object with the parent's shared fields | `RemoveFields` | `Parent::withdrawal` |
 //! | is gone, is not this controller's, or is being orphaned | `Keep(NotPrunable)` | `Parent::leftover` |
 //! | has the option `keep` | `Keep(NotPrunable)`, or `FixOwner` | `Parent::leftover` |
@@ -28,11 +39,14 @@
 //! [`Decide`] makes all decisions first. This file then carries them out, one candidate after the other:
 //!
 //! ```text
-//! Deciding ─► Deleting, FixingOwner or RemovingFields ─► RemovingNotes ─► TellingRollout
+//! Deciding ─► Deleting, FixingOwner or RemovingFields ─► Finishing ─► TellingRollout
 //!                ▲──── Rereading ◄──── conflict ─┘
 //! ```
 //!
 //! The first removal of a child, of fields or of notes waits for `ConfirmingParent`.
+//!
+//! The library has two other deletions. `operator/children/apply/recreate.rs` deletes a wanted child to change an
+//! immutable field, and `stuck_pod.rs` deletes a Pod that blocks the update of a StatefulSet.
 
 mod candidate;
 mod confirm;
@@ -94,11 +108,14 @@ enum Scope {
 enum State {
     Deciding(Decide),
     ConfirmingParent,
-    Deleting { reason: String },
+    Deleting {
+        reason: String,
+    },
     FixingOwner,
     RemovingFields(Box<SharedApply>),
     Rereading,
-    RemovingNotes,
+    /// The candidates are done. Awaits the patch that removes notes, if one was sent.
+    Finishing,
     TellingRollout(Option<AskRollout>),
     Done,
 }
@@ -213,25 +230,30 @@ impl Prune {
         Err(machine.run.await_deletion(format!("waiting for {kind} {}, which is being deleted", id.key)))
     }
 
-    /// Removes the [`notes`] about unwanted children, if there are any. After `ConfirmingParent`, it is called again.
+    /// Removes the [`notes`] about unwanted children, if there are any and they may be forgotten.
     fn remove_notes(&self, machine: &mut Machine<'_>) -> Result<State, Failure> {
         let notes = unwanted_notes(machine);
         warn_of_left_claims(machine, &notes);
+        // After a partial failure the notes stay, and pruning does not count as finished.
+        if is_partial_failure(machine) {
+            return AskRollout::end(machine, RolloutEnding::Failed).map(State::TellingRollout);
+        }
         if !may_forget_children(machine) {
-            return Ok(State::RemovingNotes);
+            return Ok(State::Finishing);
         }
         if notes.is_empty() {
             forget_unwanted_children(machine, &notes);
-            return Ok(State::RemovingNotes);
+            return Ok(State::Finishing);
         }
 
         check_same_kinds(machine)?;
         if self.parent.is_none() {
+            // The response leads back here, through `write_next` without candidates.
             return Ok(machine.send(Request::GetParent, State::ConfirmingParent));
         }
         forget_unwanted_children(machine, &notes);
         let patch = Note::removal(machine.parent, notes.iter().map(String::as_str));
-        Ok(machine.send(Request::PatchParent(patch), State::RemovingNotes))
+        Ok(machine.send(Request::PatchParent(patch), State::Finishing))
     }
 }
 
@@ -269,11 +291,7 @@ impl Procedure for Prune {
                     let result = ready!(decide_from_response(machine, &mut self.candidates[0]));
                     self.after_request(machine, result)?
                 }
-                // After a partial failure the notes stay, and pruning does not count as finished.
-                State::RemovingNotes if is_partial_failure(machine) => {
-                    State::TellingRollout(AskRollout::end(machine, RolloutEnding::Failed)?)
-                }
-                State::RemovingNotes => {
+                State::Finishing => {
                     ready!(machine.completion())?;
                     machine.run.children.finish_pruning();
                     let rollout = if machine.run.is_deselected() { None } else { AskRollout::end_complete(machine)? };

@@ -43,6 +43,12 @@ impl KeepPodReferences {
         if !candidates.iter().any(|candidate| is_at_risk(machine, candidate)) {
             return Ok(KeepPodReferences::default());
         }
+        let this = KeepPodReferences::choose_lists(machine, candidates)?;
+        this.keep_remembered(machine, candidates);
+        Ok(this)
+    }
+
+    fn choose_lists(machine: &Machine<'_>, candidates: &Candidates) -> Result<Self, Failure> {
         let mut lists = Vec::new();
         let mut versions: u64 = 0;
         for child in possible_users(machine, candidates) {
@@ -55,13 +61,17 @@ impl KeepPodReferences {
                 lists.extend(workload.selector().map(|selector| PodList { workload: Arc::clone(&child), selector }));
             }
         }
+        Ok(KeepPodReferences { lists: Reads::last_to_first(lists), versions })
+    }
 
+    /// Keeps each candidate that a Pod needed when the workloads had the same versions. Only configuration has
+    /// such a record. A candidate that is kept already keeps its reason.
+    fn keep_remembered(&self, machine: &mut Machine<'_>, candidates: &mut Candidates) {
         for candidate in candidates.iter_mut().filter(|candidate| !matches!(candidate.decision, Decision::Keep(_))) {
-            if machine.memory.child(&candidate.id).used_by_pod_at == Some(versions) {
+            if machine.memory.child(&candidate.id).used_by_pod_at == Some(self.versions) {
                 candidate.keep(machine, Keep::UsedByPod);
             }
         }
-        Ok(KeepPodReferences { lists: Reads::last_to_first(lists), versions })
     }
 
     /// Lists the Pods of one workload after the other, for as long as any configuration is still to be deleted.

@@ -571,7 +571,7 @@ impl Host for ControllerCore {
         ControllerCore::observe(self, observed);
     }
 
-    fn keep_live(&self, key: &Key) {
+    fn keep_priority(&self, key: &Key) {
         if let Some(concurrency) = &mut self.state.lock().concurrency {
             concurrency.keep_priority(key);
         }

@@ -90,7 +90,8 @@ impl Fleet {
     ) -> Self {
         let mut name =
             format!("informer:rollout:{}:{}:{:?}", rules.condition_type(), rules.revision(), rules.repair_timeout());
-        // Controllers that select different parents must not share the index.
+        // Controllers that select different parents need different indexes. This suffix does not ensure that: it is the
+        // address of the argument, not of its function, and can be the same in two calls.
         if let Some(only) = &only {
             name = format!("{name}:{only:p}");
         }

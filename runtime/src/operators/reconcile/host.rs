@@ -22,7 +22,7 @@ pub(crate) trait Host: Send + Sync {
     /// Follows up on the current run of `key` after `delay`, unless the key runs before that.
     fn follow_up_after(&self, key: Key, delay: Duration);
     /// Keeps `key` out of the backlog if its current run fails.
-    fn keep_live(&self, key: &Key);
+    fn keep_priority(&self, key: &Key);
     /// The current run of `key` has changed its parent's status.
     fn status_changed(&self, key: &Key, change: StatusChange);
 

@@ -20,7 +20,7 @@ pub(super) fn report(notice: Notice, host: &dyn Host, state: &OperatorState, run
     match notice {
         Notice::RunAfter(delay) => host.enqueue_after(key.clone(), delay),
         Notice::FollowUpAfter(delay) => host.follow_up_after(key.clone(), delay),
-        Notice::UrgentRetry => host.keep_live(key),
+        Notice::UrgentRetry => host.keep_priority(key),
         Notice::CleanupAbandoned => {
             state.abandoned_cleanups.fetch_add(1, Ordering::Relaxed);
         }
@@ -37,7 +37,7 @@ pub(super) fn report(notice: Notice, host: &dyn Host, state: &OperatorState, run
         Notice::StatusRewritten { rival } => {
             host.observe(&Observed::StatusRewritten { controller, key, rival: &rival })
         }
-        Notice::ClaimRejected(error) => tracing::debug!(
+        Notice::StatusApplyRejected(error) => tracing::debug!(
             target: "informer_runtime::operator::set_status",
             "cannot take ownership of status fields: {error}"
         ),

@@ -29,8 +29,8 @@ impl DiagnosisPace {
 }
 
 impl SharedPace for DiagnosisPace {
-    fn request(&self, since_turn: Option<Duration>) -> Permit {
-        self.limits.pace.lock().request(self.limits.clock.now(), since_turn)
+    fn request(&self, since_reservation: Option<Duration>) -> Permit {
+        self.limits.pace.lock().request(self.limits.clock.now(), since_reservation)
     }
 
     fn request_events(&self, ticket: &EventTicket) -> Option<Duration> {

@@ -47,8 +47,8 @@ pub enum CacheEntry<'a> {
     Missing,
     /// Nothing, but it has reported the deletion of this object since the last call.
     Deleted(Value),
-    /// An object that does not decode.
-    Undecodable,
+    /// Only the server can tell: the object does not decode, or the cache's filter may hide it.
+    Unknown,
     /// An object.
     #[allow(missing_docs)]
     Present { uid: UidRef<'a>, version: VersionRef<'a> },

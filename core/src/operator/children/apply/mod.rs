@@ -134,7 +134,7 @@ impl<'a> Apply<'a> {
         }
         match cached {
             CacheEntry::Missing | CacheEntry::Deleted(_) => self.decide(),
-            CacheEntry::Undecodable => self.read(),
+            CacheEntry::Unknown => self.read(),
             CacheEntry::Present { version, .. } => {
                 let is_behind = self.history.memory.up_to_date().is_some_and(|last| version.is_before(&last.version));
                 if is_behind { self.read() } else { self.send(State::Reading, ApplyRequest::ReadCache) }

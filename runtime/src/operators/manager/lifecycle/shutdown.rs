@@ -1,19 +1,31 @@
 //! The order in which a manager stops.
 //!
 //! A shutdown begins as a *drain*, in which running reconciles and leader tasks may finish, or as an *abort*, which
-//! cancels them and leaves the Lease to expire. Then it passes through these stages:
+//! cancels them and leaves the Lease to expire. Both pass through the stages below, from top to bottom.
 //!
-//! | Stage | Waits for | If that takes too long |
-//! |---|---|---|
-//! | `LeaderWork` | reconciles and leader tasks | A drain aborts, and starts again here. An abort goes on. |
-//! | `AfterSyncTasks` | those tasks, which may still read the caches | They are cancelled. |
-//! | `Informers` | informers, handlers and shards | A drain aborts. An abort goes on at `BeforeSyncTasks`. |
-//! | `Elections` | the last requests for the Leases, such as a release | Each request has its own timeout. |
-//! | `BeforeSyncTasks` | those tasks | They are cancelled. |
+//! The core's `Term` times the drain or abort, and decides what becomes of the Lease. When a stage's wait is over, the
+//! manager reports an [`Activity`] to the term, and gets a [`TermAction`]:
+//!
+//! | Stage | Waits for | Then reports | And gets |
+//! |---|---|---|---|
+//! | `LeaderWork` | Reconciles and leader tasks | `Idle` | `StopInformers`, which is put off for one stage |
+//! | `AfterSyncTasks` | Those tasks, which may read the caches | `Idle` | `StopInformers` again, which is carried out |
+//! | `Informers` | Informers, handlers and shards | `Stopped` | `Release`; after an abort or a lost Lease, `Abandon` |
+//! | `Elections` | The last requests for the Leases | `Stopped` | No action, because the term has ended |
+//! | `BeforeSyncTasks` | Those tasks | `Stopped` | No action. The manager has stopped. |
+//!
+//! Only `LeaderWork` and `Informers` also report to the term during their wait. They report `Busy`, and get no action.
+//! If that takes too long:
+//!
+//! - A drain gets `Abort`, and starts again at `LeaderWork` as an abort.
+//! - An abort becomes *overdue*, and stops waiting. `LeaderWork` goes on to `AfterSyncTasks`. `Informers` skips to
+//!   `BeforeSyncTasks`, which then gets the `Abandon` if the leader's work has ended, and goes back to `Elections`.
+//!
+//! The other stages have their own limits: tasks are cancelled, and each request for a Lease has a timeout. A drain
+//! also starts again as an abort if it loses the Lease before `Elections`, unless `standby_on_lease_loss` is set.
 //!
 //! The stages share the shutdown timeout. Each gets at least [`ABORT_TIMEOUT`], so that one stuck task does not make
 //! the later ones fail too. A drain's `LeaderWork` gets that minimum only if a leader task is running.
-//! The core's `Term` ends `LeaderWork` and `Informers`, decides when to abort, and whether the Lease is released.
 
 use super::{ManagerCore, ManagerPhase, ManagerStep, POLL_INTERVAL};
 use crate::guard;
@@ -77,7 +89,8 @@ impl ManagerCore {
         self.enter(ShutdownStage::LeaderWork, self.shutdown_deadline(now))
     }
 
-    /// Advances the shutdown. Returns `None` after a change of stage, so that the caller continues at once.
+    /// Advances the shutdown by the table of the [module](self). Returns `None` after a change of stage, so that the
+    /// caller continues at once. `seen` is the generation of the factory's signal, past which a wait ends.
     pub(super) fn shut_down(&mut self, shutdown: Shutdown, seen: u64, now: Instant) -> Option<ManagerStep> {
         let Shutdown { stage, deadline } = shutdown;
         // Taken first: a task that failed because its write was fenced must not hide the loss of the Lease.
@@ -88,6 +101,7 @@ impl ManagerCore {
         if let Some(error) = failure {
             self.fail(error);
         }
+
         let wait = ManagerStep::Wait(seen, Some(now + POLL_INTERVAL));
         if self.waits_for_tasks_or_elections(stage, now) {
             return Some(wait);
@@ -104,19 +118,20 @@ impl ManagerCore {
             Some(TermAction::Abort) => self.abort_after_timeout(stage, now),
             Some(TermAction::Release) => self.give_up_lease(Input::Release, deadline),
             Some(TermAction::Abandon) => self.give_up_lease(Input::Abandon, deadline),
-            // The leader's work has ended. The informers stop after the tasks that may still read them.
+            // The informers go on for the tasks that may still read them. The term repeats this action afterwards.
             Some(TermAction::StopInformers) if stage == ShutdownStage::LeaderWork => {
                 self.enter(ShutdownStage::AfterSyncTasks { until: deadline.max(now + ABORT_TIMEOUT) }, deadline)
             }
+            // `StopInformers` is that repeat, in `AfterSyncTasks`. `Cancel` and `Rejoin` do not occur here.
             Some(TermAction::StopInformers | TermAction::Cancel | TermAction::Rejoin) | None => {
-                // Two stages await the term, until an abort is overdue. The others get here after their own wait.
-                let awaits_term = matches!(stage, ShutdownStage::LeaderWork | ShutdownStage::Informers);
-                if awaits_term && !is_abort_overdue { Some(wait) } else { self.leave_stage(shutdown, now) }
+                // Without an action, these two stages are still waiting. The others have finished their wait above.
+                let is_still_busy = matches!(stage, ShutdownStage::LeaderWork | ShutdownStage::Informers);
+                if is_still_busy && !is_abort_overdue { Some(wait) } else { self.leave_stage(shutdown, now) }
             }
         }
     }
 
-    /// Goes on after a stage whose tasks or elections have ended, or whose abort has taken too long.
+    /// Enters the next stage. `LeaderWork` and `Informers` get here only if an abort is overdue.
     fn leave_stage(&mut self, Shutdown { stage, deadline }: Shutdown, now: Instant) -> Option<ManagerStep> {
         match stage {
             ShutdownStage::LeaderWork => {
@@ -166,7 +181,7 @@ impl ManagerCore {
 
     /// The first failure, or else why the manager stopped.
     pub(super) fn take_result(&mut self) -> Result<StopReason, ManagerError> {
-        // `overdue_tasks` renews this error below, with the tasks of later stages.
+        // The loop below sets this error again, and then it also names the tasks of later stages.
         if matches!(self.result, Err(ManagerError::TasksNotStopped { .. })) {
             self.result = Ok(StopReason::Requested);
         }
@@ -198,7 +213,7 @@ impl ManagerCore {
             && (controllers.iter().all(|controller| controller.is_stopped()) || self.have_factories_stopped())
     }
 
-    /// What the term is told once the leader's work has ended.
+    /// What to report to the term once the leader's work has ended. Until then, it is `Busy` in every stage.
     fn activity_after_work(&self, stage: ShutdownStage) -> Activity {
         match stage {
             ShutdownStage::LeaderWork | ShutdownStage::AfterSyncTasks { .. } => Activity::Idle,
@@ -231,8 +246,7 @@ impl ManagerCore {
         }
     }
 
-    /// Cancels the work of the leader and of all shards. It stops renewing the Leases at once, which a shard that
-    /// aborts alone does not, because the process is about to exit.
+    /// Cancels the work of the leader and of all shards. The process is about to exit, so no Lease is renewed any more.
     fn abort(&mut self) {
         let time = self.time();
         self.term.abort(time);

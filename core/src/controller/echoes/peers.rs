@@ -1,19 +1,23 @@
 //! [`PeerLoop`]: notices parents whose status changes keep running each other. A *peer* is another parent of the same
 //! controller.
 //!
-//! A parent completes a round when it changes its status after an update of a peer that has at least as many rounds.
-//! Two parents that read each other therefore count up together. One that only follows a busy peer stops one round
-//! ahead of it.
+//! Each parent counts *rounds*. A round has two steps:
+//!
+//! 1. The parent is enqueued by the update of a peer, whose count is at least as high as its own.
+//! 2. A run of the parent changes its status.
+//!
+//! Two parents that read each other therefore count up together. A parent that only follows a busy peer stops at 1,
+//! because the count of that peer stays 0.
 
-use super::throttle::StatusChange;
+use super::throttle::{REPORTED_SCORE, StatusChange};
 use alloc::string::String;
 
-/// A loop with peers is reported after as many rounds as a parent's own loop takes runs at most.
-const REPORTED_ROUNDS: u32 = 102;
+/// A status may advance through as many phases with peers as it may alone, where each phase scores one point.
+const REPORTED_ROUNDS: u32 = REPORTED_SCORE;
 
 #[derive(Default)]
 pub(super) struct PeerLoop {
-    /// Since the last run that has left the status unchanged.
+    /// A run that leaves the status unchanged resets the count.
     rounds: u32,
     has_round_begun: bool,
 }

@@ -25,7 +25,7 @@ const FIRST_DELAY: Duration = Duration::from_millis(100);
 const LONGEST_DELAY: Duration = Duration::from_secs(60);
 
 /// By then, two delays have passed without another event, so a busy input is not the cause.
-const REPORTED_SCORE: u32 = FREE_SCORE + 2;
+pub(super) const REPORTED_SCORE: u32 = FREE_SCORE + 2;
 
 /// A part of the status that a write has changed.
 #[derive(Clone)]

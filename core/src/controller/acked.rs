@@ -19,8 +19,9 @@
 //!   server's final state, and is redelivered until it is settled.
 //! - A deletion and recreation may arrive as one item whose uid differs from that of the last delivered object.
 //! - A resync repeats only existing objects. A deletion that is not settled is retried by its own backoff.
-//! - Your own driver must not coalesce notifications, or the deletion of an object that was recreated and delivered
-//!   ahead of its add can be lost. The adapters' `items` handles that case.
+//!
+//! If you write your own driver, do not coalesce notifications. An object that is deleted, recreated and deleted again
+//! could lose its second deletion. The adapters' `items` coalesces, and handles that case.
 //!
 //! The stream is [synced](Acknowledged::poll_synced) once each initial key has been acknowledged with any verdict, so a
 //! key that always fails does not block the sync.
@@ -128,13 +129,16 @@ pub struct Acknowledged<T> {
     skipped: u64,
 }
 
-/// Whether a key was delivered again after its last notification, which was a deletion.
+/// What was last delivered for a key since the notification of its deletion. Without it, a deletion could be lost:
 ///
-/// The cache is ahead of the notifications, so `take` can deliver a recreated object before its add arrives. If that
-/// object is deleted too, coalescing drops both its add and its delete. [`enqueue_hidden_deletions`] finds such keys.
+/// 1. The object is deleted, and that notification enqueues its key.
+/// 2. The object is recreated. The cache is ahead of the notifications, so `take` delivers the new object.
+/// 3. The new object is deleted too. Coalescing drops its add and its delete, so nothing enqueues the key.
+///
+/// Step 2 sets `RecreatedObject`, by which [`enqueue_hidden_deletions`] finds the key.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum SinceDeletion {
-    /// No object was delivered, or its deletion is queued already.
+    /// Nothing, or a deletion. Also set once `enqueue_hidden_deletions` has enqueued the key.
     NoObject,
     RecreatedObject,
 }

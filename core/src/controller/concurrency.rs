@@ -1,17 +1,21 @@
 //! [`Concurrency`]: when a `Reconciler` without `workers` starts another reconcile.
 //!
 //! A fixed number of workers would let a few hung calls to an outside system stop all parents, so a slow reconcile is
-//! replaced. But replacing one that waits for the API server would send a server more requests the slower it gets. So
-//! the first of these limits that is reached decides:
+//! replaced. But replacing one that waits for the API server would send a server more requests the slower it gets.
 //!
-//! | Limit | Counts the reconciles that | Then |
-//! |---|---|---|
-//! | 16 waiting | Wait for their own API server, or are under 50 ms old; at most 12 from the backlog | None starts |
-//! | 8 new | Are under 0.5 s old | None starts |
-//! | 12 from the backlog | Have low priority, and wait for that server or are under 0.5 s old | Only keys of normal priority start |
+//! A running reconcile is:
 //!
-//! The backlog is the keys of low priority, such as those of the initial list. Young reconciles count as waiting
-//! because they may be about to send requests.
+//! - *waiting* while it has a request to its own API server without a response;
+//! - *starting* for its first 50 ms, in which it may be about to send one;
+//! - *new* for its first 0.5 s, after which it counts as slow.
+//!
+//! The *backlog* is the keys of low priority, such as those of the initial list. The first row that applies decides:
+//!
+//! | The running reconciles | Which keys may start |
+//! |---|---|
+//! | 16 are waiting or starting, counting at most 12 from the backlog | None |
+//! | 8 are new | None |
+//! | 12 from the backlog are waiting or new | Those of normal priority |
 //!
 //! The limits are fixed. A slow response does not show whether our own load has caused it.
 
@@ -26,8 +30,8 @@ use core::mem;
 /// Most reconciles end within this time.
 const NEW_FOR: Duration = Duration::from_millis(500);
 
-/// A reconcile counts as waiting for this long, in which most send their first request. Otherwise eight would start for
-/// one free place. That place still admits 20 reconciles without requests a second, against 16 under [`MAX_NEW`].
+/// Most reconciles send their first request within this time. If they did not count until then, one free place under
+/// [`MAX_WAITING`] would start eight of them.
 const STARTING_FOR: Duration = Duration::from_millis(50);
 
 /// On a fast server, this is the only limit that is reached.
@@ -115,15 +119,15 @@ struct Running {
     waiting_since: Time,
     /// How long it had waited for that server before.
     earlier_waits: Duration,
-    /// See [`Concurrency::keep_priority`].
+    /// The key stays out of the backlog even if this run fails.
     keeps_priority: bool,
 }
 
-/// The counts that the limits apply to; see the [module](self).
+/// One count for each row of the table of the [module](self).
 struct Load {
-    waiting: usize,
+    waiting_or_starting: usize,
     new: usize,
-    from_backlog: usize,
+    backlog_waiting_or_new: usize,
 }
 
 impl Running {
@@ -141,12 +145,12 @@ impl Concurrency {
     /// Decides which keys may start.
     pub fn capacity(&mut self, now: Time) -> Capacity {
         let load = self.load(now);
-        if load.waiting >= MAX_WAITING {
+        if load.waiting_or_starting >= MAX_WAITING {
             self.has_blocked_worker = true;
             Capacity { lowest: None, recheck_at: self.next_to_reach(now, STARTING_FOR) }
         } else if load.new >= MAX_NEW {
             Capacity { lowest: None, recheck_at: self.next_to_reach(now, NEW_FOR) }
-        } else if load.from_backlog >= MAX_WAITING_FROM_BACKLOG {
+        } else if load.backlog_waiting_or_new >= MAX_WAITING_FROM_BACKLOG {
             self.has_blocked_worker = true;
             Capacity { lowest: Some(Priority::Normal), recheck_at: self.next_to_reach(now, NEW_FOR) }
         } else {
@@ -159,12 +163,12 @@ impl Concurrency {
             let runs = self.runs.iter().filter(|run| run.priority == priority);
             runs.filter(|run| run.requests > 0 || run.is_younger(now, age)).count()
         };
-        // The backlog can exceed its share if its reconciles send their requests late. The other keys keep theirs.
+        // The backlog can exceed its share if its reconciles send their requests late. That must not block the others.
         let backlog_share = waiting_or_younger(Priority::Low, STARTING_FOR).min(MAX_WAITING_FROM_BACKLOG);
         Load {
-            waiting: backlog_share + waiting_or_younger(Priority::Normal, STARTING_FOR),
+            waiting_or_starting: backlog_share + waiting_or_younger(Priority::Normal, STARTING_FOR),
             new: self.runs.iter().filter(|run| run.is_younger(now, NEW_FOR)).count(),
-            from_backlog: waiting_or_younger(Priority::Low, NEW_FOR),
+            backlog_waiting_or_new: waiting_or_younger(Priority::Low, NEW_FOR),
         }
     }
 
@@ -210,8 +214,8 @@ impl Concurrency {
         self.runs.iter().filter(|run| run.requests > 0).count()
     }
 
-    /// Keeps `key` out of the backlog if its current run fails. Call it for an event of normal priority, but not for
-    /// one of a child, which the run's own writes cause.
+    /// Exempts the current run of `key` from the move to the backlog in [`run_ended`](Self::run_ended), because its
+    /// retry is urgent. An event of normal priority makes it so, except a child's, which the run may have caused.
     pub fn keep_priority(&mut self, key: &Key) {
         if let Some(run) = self.runs.iter_mut().find(|run| run.key == *key) {
             run.keeps_priority = true;
@@ -271,8 +275,8 @@ impl Concurrency {
 
     /// Records the end of `run`. Returns true if the workers have to be woken.
     ///
-    /// A run that fails after a long wait for its server is retried with the backlog, or a few parents that hang would
-    /// keep taking all the capacity. A run that waits for anything else is replaced after half a second.
+    /// If the run has failed after a long wait for its server, its key moves to the backlog. Otherwise a few parents
+    /// whose requests hang would keep taking all the capacity.
     ///
     /// Call this before `Echoes::run_ended`, which enqueues the edits of the parent, and so promotes the key again.
     pub fn run_ended(&mut self, now: Time, controller: &mut Controller, run: &Run, verdict: &Verdict) -> bool {

@@ -8,6 +8,8 @@
 //! root of shop ── app=web ──► node ─┬─ tier=a ─┬─► node ── End ──► the hash of the query
 //!                                   └─ tier=b ─┘
 //! ```
+//!
+//! Nodes and edges are identified by hashes, so the whole trie is one map from each edge to its targets.
 
 use crate::object::Meta;
 use crate::selector::{LabelSelector, LabelTest, Requirement};
@@ -18,7 +20,8 @@ use foldhash::quality::FixedState;
 use hashbrown::HashMap;
 use smallvec::SmallVec;
 
-/// The hash of the previous node and of a requirement. So selectors that begin alike share their nodes.
+/// The hash of the previous node and of a requirement, so selectors that begin alike share their nodes. A root is the
+/// hash of its namespace.
 type Node = u64;
 
 /// The hash of a node and of an [`Edge`] that leaves it.
@@ -63,13 +66,14 @@ impl SelectorIndex {
     }
 
     /// Adds the path of a selector, which ends at `query_hash`. Pass the result to [`remove`](Self::remove).
+    ///
+    /// The order of the steps only affects speed. A search visits every target of an edge, so each step takes the
+    /// requirement whose edges have the fewest other targets. For example, `tier in (a,b)` is in the index, and
+    /// `tier in (a,c),zone=x` is added. It begins with `zone=x`, so that the root's edge `tier=a` keeps one target.
     pub(super) fn insert(&mut self, namespace: &str, selector: &LabelSelector, query_hash: u64) -> Box<[Link]> {
         let mut remaining: Vec<_> = selector.requirements().filter(|it| !edges_of(it).is_empty()).collect();
         let mut node = self.hasher.hash_one(namespace);
         let mut path = Vec::new();
-        // A search visits every target of an edge, so the requirement with the fewest other targets goes first. After
-        // `tier in (a,b)`, the list `tier in (a,c)` would give the edge `tier=a` a second target. So a selector with
-        // that list and `zone=x` begins with `zone=x`, and only the searches that pass it reach the list.
         while let Some(best) = (0..remaining.len()).min_by_key(|index| self.other_targets(node, remaining[*index])) {
             let requirement = remaining.remove(best);
             let next = self.node_after(node, requirement);

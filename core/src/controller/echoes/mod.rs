@@ -60,7 +60,8 @@ pub struct Echoes(BTreeMap<Key, History>);
 #[derive(Default)]
 struct History {
     activity: Activity,
-    last_run: LastRun,
+    /// The last run that has ended. While the key is running, that is the run before.
+    last_ended: LastRun,
     writes: RecentWrites,
     /// What has changed in the status since the last run ended.
     status_change: Option<StatusChange>,
@@ -102,7 +103,7 @@ impl Echoes {
     /// The current run of `key` has received the response to a write.
     pub fn written(&mut self, key: &Key, write: ParentWrite) {
         if let Some(history) = self.0.get_mut(key) {
-            let is_retry = matches!(history.last_run, LastRun::Failed | LastRun::GaveUp);
+            let is_retry = matches!(history.last_ended, LastRun::Failed | LastRun::GaveUp);
             history.writes.record(write, is_retry);
         }
     }
@@ -189,21 +190,23 @@ impl History {
             // The parent has come to rest.
             self.writes.clear();
             self.throttle = LoopThrottle::default();
-            self.last_run = LastRun::Succeeded;
+            self.last_ended = LastRun::Succeeded;
             return peer_loop;
         };
         let own_loop = self.throttle.count_run(started, change).map(StatusLoop::Own);
-        self.last_run = LastRun::ChangedStatus { echo_delay: self.throttle.delay(verdict) };
+        self.last_ended = LastRun::ChangedStatus { echo_delay: self.throttle.delay(verdict) };
         own_loop.or(peer_loop)
     }
 
     fn record_failure(&mut self, verdict: &Verdict) {
-        // A failed key's echoes are dropped. The late echo of an earlier success must run it, so forget that write.
-        if matches!(self.last_run, LastRun::ChangedStatus { .. }) {
+        // The run before has succeeded, and the echo of its write may still arrive. That echo has to run the key. But
+        // after a failure, the echoes of all known writes are dropped, so the write is forgotten.
+        let run_before = self.last_ended;
+        if matches!(run_before, LastRun::ChangedStatus { .. }) {
             self.writes.forget_earlier_run();
         }
         self.throttle = LoopThrottle::default();
-        self.last_run = if matches!(verdict, Verdict::GiveUp(_)) { LastRun::GaveUp } else { LastRun::Failed };
+        self.last_ended = if matches!(verdict, Verdict::GiveUp(_)) { LastRun::GaveUp } else { LastRun::Failed };
     }
 
     /// Delays the retry of a failed run that has changed the parent, by the next of the [`RETRY_DELAYS`].
@@ -216,7 +219,7 @@ impl History {
         }
     }
 
-    /// Enqueues, delays or drops an update, by the table of the [module](self).
+    /// Enqueues, delays or drops an update, by the table of the [module](self). The key is not running.
     fn handle_update(
         &mut self,
         now: Time,
@@ -228,7 +231,7 @@ impl History {
         if update.changes_generation {
             self.throttle.spec_changed();
         }
-        let delay = match (self.last_run, self.writes.attribute(update)) {
+        let delay = match (self.last_ended, self.writes.attribute(update)) {
             (LastRun::ChangedStatus { echo_delay }, Attribution::Proven) => {
                 self.throttle.echo_arrived(now + echo_delay);
                 echo_delay

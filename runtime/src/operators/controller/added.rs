@@ -125,15 +125,17 @@ impl ControllerCore {
         }
     }
 
-    /// Marks a member's cache as behind, unless it has caught up with `term_round`, the round of this leader's barrier.
-    /// That barrier has only covered the sources of its time, so a later one may lack the old leader's writes.
+    /// Keeps reconciles from reading the cache of a member cluster while it may lack the previous leader's writes.
+    ///
+    /// A new leader waits until its caches have those writes, but it does not know of a source that is added later.
     fn mark_behind_if_member(&self, cache: &dyn AnyCache) {
-        let Some(round) = self.registry.upgrade().and_then(|registry| *registry.term_round.lock()) else { return };
-        // A later start begins with a consistent list.
+        let Some(term_start) = self.registry.upgrade().and_then(|registry| *registry.term_round.lock()) else { return };
+        // An informer that starts later begins with a consistent list, which has those writes.
         let has_started = cache.status().started.load(Ordering::Acquire);
-        if cache.shared().is_member && has_started && !cache.has_caught_up(round) {
+        if cache.shared().is_member && has_started && !cache.has_caught_up(term_start) {
+            // A reconcile that reads the cache fails, until the cache has caught up with the start of the term.
             cache.fail_early_readers();
-            cache.skip(round);
+            cache.skip(term_start);
         }
     }
 

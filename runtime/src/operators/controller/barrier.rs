@@ -1,20 +1,25 @@
 //! [`Barrier`]: holds a managed factory's controllers until the caches contain every write from before a Lease was acquired.
 //!
 //! It asks each cache to catch up with one [`Round`], and normally waits for all. But one broken cache should not stop
-//! every controller, so some are *skipped*. Only the controllers that have declared a skipped cache as a source before
-//! their start go on waiting for it. Any other reconcile that reads it fails, unless the table says otherwise.
+//! every controller, so some are *skipped*. A controller that has declared a skipped cache as a source before its start
+//! goes on waiting for it. The other controllers run, and a reconcile that reads the cache fails.
 //!
-//! | A cache that is behind, and | Is skipped | By |
+//! Once the barrier has waited for a grace period, [`skip_after`], it skips these caches if they are behind:
+//!
+//! | The cache | Further condition | Also in a plan |
 //! |---|---|---|
-//! | Is of another cluster | Unless this is a plan | `skip_remote_and_refused` |
-//! | Has synced, but now gets 403 or 404 | With `holds_controllers`; or for a 404, if it is no source | The same |
-//! | Has synced, but now gets 503 | If it is no source, no other cache is awaited, and this is no plan | `skip_unavailable` |
-//! | Has never synced, and gets 403 or 404 | At once, and reads as empty, unless this is a plan | [`Wait::of`] |
-//! | The same, in a plan | At once, if its CRD or its permission is missing | The same |
-//! | Has never synced, and keeps failing otherwise | Always | The same |
+//! | Is of another cluster | | No |
+//! | Has synced, and gets 403 or 404 | [`SyncLimits`] has `holds_controllers` | Yes |
+//! | Has synced, and gets 404 | It is no controller's source | Yes |
+//! | Has synced, and gets 503 | It is no controller's source, and no other cache is awaited | No |
 //!
-//! Except for "at once", skipping begins after a grace period, [`skip_after`]. A cache whose informer has not started
-//! is not awaited.
+//! A cache that has never synced is skipped by its own failures, in [`Wait::of`]:
+//!
+//! - After a 403 or 404, it is skipped at once. Reconciles read it as empty, and do not fail.
+//! - A plan skips it for a 403 or 404 only if its CRD or its permission is missing, and its readers do fail.
+//! - After other failures, it is skipped when those have lasted for the grace period.
+//!
+//! A cache whose informer has not started is not awaited.
 
 use super::running::ControllerCore;
 use super::startup::GATE_PATIENCE;
@@ -36,7 +41,7 @@ pub(crate) struct Barrier {
     since: Time,
     has_reported_lag: bool,
     skipped_for_503: Vec<Weak<dyn AnyCache>>,
-    /// The caches that the leader tasks wait for. `None` before the first `holds_tasks`, and empty once they may start.
+    /// The caches that the leader tasks wait for, as of the last call of `holds_tasks`. The list only shrinks.
     awaited_by_tasks: Option<Vec<Weak<dyn AnyCache>>>,
 }
 
@@ -99,7 +104,7 @@ impl Barrier {
         Ok(())
     }
 
-    /// The first two rows of the table. Removes the skipped ones from `caches`.
+    /// Skips the caches of other clusters, and those that get 403 or 404, and removes them from `caches`.
     fn skip_remote_and_refused(
         &self,
         caches: &mut Caches,
@@ -117,7 +122,7 @@ impl Barrier {
         });
     }
 
-    /// The third row of the table. Removes the skipped ones from `caches`.
+    /// Skips the caches that get 503, and removes them from `caches`.
     fn skip_unavailable(
         &mut self,
         caches: &mut Caches,
@@ -130,11 +135,11 @@ impl Barrier {
             status.synced.load(Ordering::Acquire) && status.is_unavailable() && !is_source(cache, controllers)
         };
         // While other caches are behind too, the 503 may be for the whole server, and not for one aggregated API.
-        // This test may skip some of those, as `poll` does for all of them afterwards.
-        let is_other_awaited =
-            caches.iter().any(|cache| !is_down(cache) && self.await_or_skip(cache, factory, timeout).is_some());
-        if is_other_awaited {
-            return;
+        for other in caches.iter().filter(|cache| !is_down(cache)) {
+            let lag = self.await_or_skip(other, factory, timeout);
+            if lag.is_some() {
+                return;
+            }
         }
         let skipped = caches.extract_if(.., |cache| is_down(cache) && self.skip_if_behind(cache, factory));
         self.skipped_for_503 = skipped.map(|cache| Arc::downgrade(&cache)).collect();
@@ -162,7 +167,9 @@ impl Barrier {
     /// Unlike a reconcile, a task that reads a skipped cache is not cancelled. So the tasks wait for the skipped caches
     /// that are likely to catch up.
     pub(crate) fn holds_tasks(&mut self, factory: &FactoryCore, timeout: Duration) -> bool {
-        if self.awaited_by_tasks.as_ref().is_some_and(Vec::is_empty) {
+        let is_first_call = self.awaited_by_tasks.is_none();
+        let were_tasks_released = self.awaited_by_tasks.as_ref().is_some_and(Vec::is_empty);
+        if were_tasks_released {
             return false;
         }
         let mut slow = self.likely_to_catch_up(factory, timeout);
@@ -180,7 +187,7 @@ impl Barrier {
         if factory.clock().now().since(self.since) >= timeout {
             warn("sync_timeout has passed, so the leader tasks start without this cache");
             slow.clear();
-        } else if self.awaited_by_tasks.is_none() {
+        } else if is_first_call {
             warn("the leader tasks wait for this cache, for sync_timeout at most");
         }
         self.awaited_by_tasks = Some(slow.iter().map(Arc::downgrade).collect());
@@ -227,7 +234,7 @@ impl Barrier {
 }
 
 impl Wait {
-    /// The last three rows of the table.
+    /// Whether to skip a cache because it has never synced; see the [module](self).
     fn of(cache: &Arc<dyn AnyCache>, factory: &FactoryCore, timeout: Duration) -> Self {
         if !cache.fails_to_sync(skip_after(timeout)) {
             return Wait::Continue;
@@ -255,8 +262,8 @@ fn is_plan(factory: &FactoryCore) -> bool {
 fn may_skip_refused(cache: &Arc<dyn AnyCache>, controllers: &Controllers, limits: SyncLimits) -> bool {
     let status = cache.status();
     let gets_403_or_404 = status.synced.load(Ordering::Acquire) && status.is_refused();
-    let gets_404_and_is_unused = || status.is_unserved() && !is_source(cache, controllers);
-    gets_403_or_404 && (limits.holds_controllers || gets_404_and_is_unused())
+    let gets_404_and_is_no_source = || status.is_unserved() && !is_source(cache, controllers);
+    gets_403_or_404 && (limits.holds_controllers || gets_404_and_is_no_source())
 }
 
 fn is_source(cache: &Arc<dyn AnyCache>, controllers: &Controllers) -> bool {

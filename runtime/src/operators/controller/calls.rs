@@ -104,7 +104,8 @@ fn session_even_if_ended<T: Object>(
 // A future is compiled in the crate that boxes it. These functions are not generic, so that this is not the user's crate.
 
 fn start_apply(session: Result<Session, Error>, child: Child, is_parent_alive: bool) -> Pending<'static, AppliedChild> {
-    // A `Reconciler`'s late call goes on to the procedure, because the library may have reported it as complete.
+    // A call after the end of the reconcile fails. For a `Reconciler`, the procedure fails it, and not this function:
+    // the parent may have been reported as complete without this child, so the procedure also runs it again.
     let refuse_if_ended = |it: Session| if it.state.rules.form.is_reconciler() { Ok(it) } else { it.in_time() };
     let session = session.and_then(refuse_if_ended);
     Box::pin(async move { session?.apply(child, is_parent_alive).await })
@@ -146,8 +147,10 @@ fn start_set_status(
     })
 }
 
-/// Calls `access` with the run's report, under the run's lock. An error of `access` fails the reconcile, even if the
-/// reconciler ignores it. That is why the functions below raise their errors inside it.
+/// Calls `access` with the run's report, under the run's lock.
+///
+/// The run records an error of `access`, which then fails the reconcile even if the reconciler ignores it. So the
+/// callers do their slow work before the lock, but apply `?` to its result only inside `access`.
 fn with_report<R>(
     scope: Option<&ReconcileScope>,
     access: impl FnOnce(&mut StatusReport) -> Result<R, String>,
@@ -169,9 +172,9 @@ fn fields_to_edit(
     defaults: &dyn erased_serde::Serialize,
 ) -> Result<FieldsToEdit, Error> {
     let parent = parent.masked(READINESS_FIELDS)?;
-    let defaults = serde_json::to_value(defaults);
+    let defaults_or_error = serde_json::to_value(defaults);
     with_report(scope, |report| {
-        let defaults = defaults.map_err(|error| error.to_string())?;
+        let defaults = defaults_or_error.map_err(|error| error.to_string())?;
         Ok(FieldsToEdit { current: report.fields(&parent["status"], defaults.clone()), defaults })
     })
 }
@@ -184,9 +187,9 @@ fn report_edit(
 ) -> Result<(), Error> {
     // Through text, which keeps the digits of an `f32`.
     let parse_after = || serde_json::to_vec(after).and_then(parse_value);
-    let parsed = before.and_then(parse_value).and_then(|before| Ok((before, parse_after()?)));
+    let both_or_error = before.and_then(parse_value).and_then(|before| Ok((before, parse_after()?)));
     with_report(scope, |report| {
-        let (before, mut after) = parsed.map_err(|error| error.to_string())?;
+        let (before, mut after) = both_or_error.map_err(|error| error.to_string())?;
         if let Some(scope) = scope {
             scope.run.traffic.lock().secrets.redact_edit(&before, &mut after);
         }
@@ -313,6 +316,8 @@ impl<T: Object> Context<T> {
         if const { T::PROJECTION.is_some() } {
             check_whole_status(parent, round_trip::<T>)?;
         }
+
+        // Decode the fields as they are stored, with the earlier edits of this report.
         let FieldsToEdit { current, defaults } = fields_to_edit(self.scope(), parent, &F::default())?;
         // A stored value that does not fit must not block the cleanup of a parent that is being deleted.
         let misfits = match self.scope() {
@@ -322,6 +327,8 @@ impl<T: Object> Context<T> {
         let mut fields: F = with_report(self.scope(), |_| {
             decode_status_fields(&current, &defaults, misfits).map_err(|error| error.to_string())
         })?;
+
+        // Report only what `edit` changes.
         let before = serde_json::to_vec(&fields as &dyn erased_serde::Serialize);
         edit(&mut fields);
         report_edit(self.scope(), before, &fields)?;

@@ -28,7 +28,7 @@ pub(super) struct Sources {
 /// What a cache is to a controller.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Role {
-    /// A source or a declared read, unless it is a `Member` or of an `OtherFactory`.
+    /// A declared read, or any source that is not one of the next two.
     Source,
     /// An added source of a member cluster. After a timeout, the key goes on without it.
     Member,
@@ -47,7 +47,8 @@ impl Sources {
         } else if !is_among(&self.added) {
             Role::Unrelated
         } else if cache.namespaces().is_some() {
-            // It catches up without its forbidden namespaces, so it would become readable without the write.
+            // Even in a member cluster, the key must not go on without an informer of several namespaces. That can
+            // catch up while the write's namespace is forbidden, and would then be readable without the write.
             Role::Source
         } else if factory.is_member {
             Role::Member
@@ -66,7 +67,11 @@ pub(super) struct ExpectedWrite {
     /// The write may not have been applied, so it may have no event.
     is_outcome_unknown: bool,
     changed: Changed,
-    /// The cache has the write once it has caught up with this. If it is `None`, [`catch_up`](Self::catch_up) sets it.
+    /// The cache has the write once it has caught up with this round. It begins with the write's response. In two
+    /// cases that would prove nothing, so it is `None` until [`catch_up`](Self::catch_up) begins one:
+    ///
+    /// - The cache is manually populated, and so counts as caught up with every round.
+    /// - The write's outcome is unknown, so the server may still apply it.
     round: Option<Round>,
 }
 
@@ -116,8 +121,7 @@ impl ExpectedWrite {
         if !is_affected {
             return None;
         }
-        // A manually populated cache has caught up with every round, so it gets none before the timeout.
-        let round = (!status.is_manual).then(Round::now);
+        let round_at_response = (!status.is_manual).then(Round::now);
         let role = sources.role_of(cache);
         let some_objects = || Changed::Namespace(target.namespace.clone());
         let (changed, event) = match outcome {
@@ -126,9 +130,8 @@ impl ExpectedWrite {
             WriteOutcome::Applied(None) => (some_objects(), ExpectedEvent::Unrecognisable),
             WriteOutcome::Applied(Some(written)) => Changed::written(&**cache, written)?,
         };
-        // Such a write may still be applied after a round that begins now.
         let is_outcome_unknown = matches!(outcome, WriteOutcome::Unknown);
-        let round = if is_outcome_unknown { None } else { round };
+        let round = if is_outcome_unknown { None } else { round_at_response };
         Some((ExpectedWrite { cache: Arc::downgrade(cache), role, is_outcome_unknown, changed, round }, event))
     }
 

@@ -58,14 +58,15 @@ pub(super) type Concluding = Pin<Box<dyn Future<Output = Verdict> + Send>>;
 /// Calls the user's function for one parent, given its newer state if there is one.
 type Invoke = Box<dyn FnOnce(Begun) -> UserFuture<End> + Send>;
 
-/// Applies `Controller::only` to the part of an undecodable parent that fits its type. `None` if too little fits.
+/// Applies `Controller::only` to the part of an undecodable parent that fits its type. It returns `None` if too little
+/// fits to build a value of that type.
 type GuessResponsibility = Box<dyn FnOnce(&Obj<DynamicObject>) -> Option<Responsibility> + Send>;
 
 /// Whether this controller reports the error of a parent that does not decode.
 enum Responsibility {
     /// The error goes into the parent's status.
     Ours,
-    /// The parent is selected only with guessed values. It gets a warning, and its status stays.
+    /// `only` selects the parent, but may have read a guessed enum variant. It gets a warning, and its status stays.
     Uncertain,
     /// The parent may belong to another installation, and is left alone.
     Foreign,
@@ -88,9 +89,10 @@ impl<T: Object + Serialize> Functions<T> {
             Lookup::Gone => return done(),
             Lookup::Undecodable(_) if scope.is_follow_up => return done(),
             Lookup::Undecodable(object) => {
-                // No guess is needed without `only`, or for a parent with our finalizer. Such a parent is ours.
-                let guess = self.guess_by_only().filter(|_| !has_finalizer(&scope, &object.metadata().finalizers));
-                return fail_undecodable(scope, client, object.error().into(), guess);
+                // The parent is certainly ours if the controller has no `only`, or if it has our finalizer.
+                let has_our_finalizer = || has_finalizer(&scope, &object.metadata().finalizers);
+                let guess_if_in_doubt = self.guess_by_only().filter(|_| !has_our_finalizer());
+                return fail_undecodable(scope, client, object.error().into(), guess_if_in_doubt);
             }
         };
         let cached = Arc::new(parent.clone());
@@ -103,6 +105,7 @@ impl<T: Object + Serialize> Functions<T> {
         run_function(scope, client, cached, is_selected, check_parent::<T>, invoke)
     }
 
+    /// `None` if the controller has no `only`.
     fn guess_by_only(&self) -> Option<GuessResponsibility> {
         let only = self.only.clone()?;
         let resource = self.resource.clone();
@@ -111,6 +114,7 @@ impl<T: Object + Serialize> Functions<T> {
             let is_selected = only(&Obj::of(parent)?);
             Some(match variants {
                 Variants::Stored if is_selected => Responsibility::Ours,
+                // An enum's unknown or missing variant was replaced by a known one, which `only` may have read.
                 Variants::Invented if is_selected => Responsibility::Uncertain,
                 Variants::Stored | Variants::Invented => Responsibility::Foreign,
             })
@@ -199,20 +203,20 @@ fn follow_up(
     })
 }
 
-/// The first future for a parent that does not decode. The conclusion shows `error` in its status. Without a `guess`,
-/// the parent is known to be ours.
+/// The first future for a parent that does not decode. If the parent is ours, the second future writes `error` to its
+/// status.
 fn fail_undecodable(
     scope: Arc<ReconcileScope>,
     client: Arc<dyn SendRequest>,
     error: String,
-    guess: Option<GuessResponsibility>,
+    guess_if_in_doubt: Option<GuessResponsibility>,
 ) -> UserFuture<Outcome> {
     Box::pin(async move {
         let state = scope.state().ok_or(Error::Stopped)?;
         let resource = state.rules.parents.clone();
         let get = Verbs::new(resource.clone(), "").get::<DynamicObject>(scope.run.key.borrowed(), None)?;
         let parent = Arc::new(dynamic(&client.send_request(get.undecoded()).await?, &resource).map_err(Error::from)?);
-        let responsibility = match guess {
+        let responsibility = match guess_if_in_doubt {
             Some(guess) => Responsibility::of(&state, &parent, guess)?,
             None => Responsibility::Ours,
         };

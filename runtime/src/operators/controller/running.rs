@@ -3,13 +3,14 @@
 //! The scheduling state is in one [`ControllerState`], behind one lock. The methods here change it under that lock, and
 //! only afterwards wake workers and call the observer, which is user code.
 //!
-//! An event enqueues a key in one of three ways. They differ in what they do to a key that is running:
+//! An event enqueues a key in one of three ways, which differ only if the key is running. If that run fails after a
+//! long wait for the server, its key may move to the *backlog*, the keys of low priority.
 //!
-//! | Method | For | If the key is running |
-//! |---|---|---|
-//! | `enqueue_owners` | An event of an owned object | It runs again, but can be demoted, because that run may have caused the event |
-//! | `enqueue_update` | A watch event that updates the key's own object | `Echoes` decides when that run ends |
-//! | `enqueue_from` | Anything else | With normal priority, the key stays out of the backlog should that run fail |
+//! | Method | The event | It is enqueued | It keeps the key out of the backlog |
+//! |---|---|---|---|
+//! | `enqueue_owners` | Is of an owned object | At once | No, because the run may have caused it |
+//! | `enqueue_update` | Updates the key's own object | After the run, if `Echoes` lets it | If it is enqueued then |
+//! | `enqueue_from` | Is any other | At once | If it has normal priority |
 
 use super::rollout::Connect;
 use super::shared::ControllerShared;
@@ -490,13 +491,13 @@ impl ControllerCore {
 
     /// Asks the user's rate limiter for the delay after a failure. `None` if it panics.
     ///
-    /// Children's events can rerun a failing parent at once, so its memory decides which failures count. A plain
-    /// controller counts every failure, as in client-go. So does a key without an object, because its memory is dropped
-    /// after each run.
+    /// A plain controller backs off further with every failure, as in client-go. But the events of children can run a
+    /// failing parent again before its retry is due, and such failures should not count. The operator's memory of the
+    /// parent knows when the retry is due. A key without an object has no such memory, so all of its failures count.
     fn retry_delay(&self, now: Time, key: &Key, failures: u32) -> Option<Duration> {
         let backoff = |failures| guard::call(|| self.limiter.backoff(key, failures)).ok();
-        let uses_memory = |state: &Arc<OperatorState>| state.rules.form.is_reconciler() || self.has_children;
-        match self.shared.operator.upgrade().filter(uses_memory) {
+        let skips_early_failures = |state: &Arc<OperatorState>| state.rules.form.is_reconciler() || self.has_children;
+        match self.shared.operator.upgrade().filter(skips_early_failures) {
             Some(state) if state.is_cached(key) => state.memory(key).lock().retry_delay(now, failures, backoff),
             Some(_) | None => backoff(failures),
         }

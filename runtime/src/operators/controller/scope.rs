@@ -113,9 +113,11 @@ impl ReconcileScope {
         }
     }
 
-    /// Removes the values of Secrets from the verdict. If the reconcile's writes were refused, its result cannot be
-    /// trusted, so anything but a panic becomes a retry. A cancelled run is retried only with `standby_on_lease_loss`,
-    /// because otherwise the controller ends.
+    /// Removes the values of Secrets from the verdict. A result cannot be trusted if the reconcile's writes were
+    /// refused, so anything but a panic becomes a retry in two cases:
+    ///
+    /// - It has read a cache that is behind.
+    /// - It was cancelled, and `standby_on_lease_loss` lets the controller run again.
     pub(super) fn override_verdict(&self, mut verdict: Verdict) -> Verdict {
         if let Some(message) = message_mut(&mut verdict) {
             self.redact(message);

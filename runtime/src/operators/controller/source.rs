@@ -1,12 +1,18 @@
 //! A controller's sources: handlers that turn an informer's notifications into keys.
 //!
-//! | Declared with | Attached by | A notification enqueues | An object that does not decode enqueues |
-//! |---|---|---|---|
-//! | `Controller::new` | [`primary`] | The object's own key | Its key, with `reconcile_undecodable`, if the predicates select it |
-//! | | | | Its key when it is deleted, if the predicates only filter updates |
-//! | `manages` | [`children`] | Its owner, and the keys that wait for it | Its owner, if the owners' kind is known |
-//! | `owns` | [`owned`] | Its owner | Its owner, if that kind is known and the predicates only filter updates |
-//! | `watches` | [`secondary`] | The mapper's keys | As for `owns`, if the mapper is that of `owns` |
+//! | Declared with | Attached by | A notification enqueues |
+//! |---|---|---|
+//! | `Controller::new` | [`primary`] | The object's own key |
+//! | `manages` | [`children`] | Its owner, and the keys that wait for it |
+//! | `owns` | [`owned`] | Its owner |
+//! | `watches` | [`secondary`] | The mapper's keys |
+//!
+//! An object that does not decode is *quarantined*. It has only metadata, and its changes arrive through
+//! [`on_quarantine`]. Such a change enqueues:
+//!
+//! - the key of a primary object, with `reconcile_undecodable`, unless a predicate rejects its metadata;
+//! - the key of a primary object that was deleted, if the predicates are [built in](are_built_in);
+//! - the owner of any other object, if the predicates are built in and the mapper is that of `owns` for a known kind.
 //!
 //! The sources of `reads` and `fetches` are in [`reads`](super::reads).
 
@@ -61,10 +67,13 @@ pub(super) fn primary<T: Object>(
         if has_left_quarantine {
             context.core.release_undecodable(key);
         }
+
         let is_selected = change.before().into_iter().chain(change.after()).any(|state| selects(&filters, state));
-        // The deletion of a never-decoded object has no notification. The user's own predicate might have rejected it.
-        let was_deleted_unnoticed = || has_left_quarantine && !lister.has(key);
-        if (reconcile_undecodable && is_selected) || (is_built_in && was_deleted_unnoticed()) {
+        let reconciles_this_change = reconcile_undecodable && is_selected;
+        // An object that has never decoded is deleted without a notification, so this takes its place. Only built-in
+        // predicates are known to pass every deletion.
+        let replaces_deletion_event = || is_built_in && has_left_quarantine && !lister.has(key);
+        if reconciles_this_change || replaces_deletion_event() {
             context.enqueue([key.clone()], Priority::Normal);
         }
     });

@@ -71,15 +71,16 @@ impl SourceContext {
             return self.enqueue_for_update(object.to_key(), update, keys.into_iter().collect());
         }
 
-        let keys =
-            keys.into_iter().filter(|key| cause != Cause::NamespaceRemoved || self.is_safe_on_removal(key, object));
+        // When an informer stops watching a namespace, its objects leave the cache although they exist. A reconcile
+        // would take them for deleted, so only the keys that cannot run yet are enqueued.
+        let is_unwatched = cause == Cause::NamespaceRemoved;
+        let keys = keys.into_iter().filter(|key| !is_unwatched || self.waits_for_namespace_of(key, object));
         let is_backlog = matches!(cause, Cause::List | Cause::Resync | Cause::NamespaceAdded);
         self.enqueue(keys, if is_backlog { Priority::Low } else { Priority::Normal });
     }
 
-    /// A removed namespace's objects leave the cache although they exist, so a reconcile would take them for deleted.
-    /// True if `key` is safe from that, because it cannot run until the namespace of `object` is watched again.
-    fn is_safe_on_removal(&self, key: &Key, object: KeyRef<'_>) -> bool {
+    /// True if `key` is held until this source watches the namespace of `object`. An added source holds no keys.
+    fn waits_for_namespace_of(&self, key: &Key, object: KeyRef<'_>) -> bool {
         self.added.is_none() && !self.core.cluster_scoped && key.namespace() == object.namespace()
     }
 
@@ -172,11 +173,11 @@ impl SourceContext {
         {
             let namespace = if self.core.cluster_scoped { "" } else { event.key().namespace() };
             let owner = metadata.owners().find(|owner| owner.controller).map(|owner| Key::new(namespace, owner.name));
-            // An object that has only stopped passing the informer's filter has such an event.
-            let may_exist =
+            // An object that stops passing the informer's filter is reported as deleted too, without a final state.
+            let may_be_filtered_out =
                 matches!(event, Notification::Deleted { cause: Cause::Watch, final_state_known: false, .. });
             for parent in owner.iter().chain(&waiters) {
-                state.child_deleted(parent, resource, &event.key().to_key(), event.object(), may_exist);
+                state.child_deleted(parent, resource, &event.key().to_key(), event.object(), may_be_filtered_out);
             }
         }
         if !waiters.is_empty() {

@@ -88,15 +88,17 @@ enum Step {
     Idle,
     /// The list with this number is in flight, or awaits its commit.
     Listing { attempt: u64 },
-    /// A probe was sent. A usable version leads to `Watching`.
+    /// A probe was sent. A usable version leads to `Watching`, and a failure may lead to `ProbeToRepeat`. If the probe
+    /// ends without either, the round lists.
     Probing,
-    /// The probe has failed.
+    /// The probe has failed, and is sent again.
     ProbeToRepeat,
     /// Short watches move the cursor to `target`, the probed version.
     Watching {
         target: Version,
-        /// The cursor that the last short watch had to move. `None` before the first, and if it is to be repeated.
-        must_pass: Option<Version>,
+        /// The cursor at the start of the last short watch. If that watch does not move the cursor, the round lists.
+        /// `None` before the first watch, and after a failed one that is to be repeated.
+        last_watch_from: Option<Version>,
         cancel_at: Time,
     },
     /// The cursor has reached the target, but the events before it may not be in the store yet.
@@ -130,11 +132,12 @@ impl CatchUp {
                 self.step = Step::Probing;
                 Some(RoundRequest::Probe)
             }
-            // The probe has ended without leaving this step: it has no usable version, or has failed too often.
+            // The probe has returned no usable version, or has failed too often.
             Step::Probing => Some(RoundRequest::List),
-            Step::Watching { must_pass: Some(start), .. } if !start.is_before(cursor) => Some(RoundRequest::List),
-            Step::Watching { must_pass, cancel_at, .. } => {
-                *must_pass = Some(cursor.clone());
+            // The short watch has made no progress, or has failed too often.
+            Step::Watching { last_watch_from: Some(start), .. } if !start.is_before(cursor) => Some(RoundRequest::List),
+            Step::Watching { last_watch_from, cancel_at, .. } => {
+                *last_watch_from = Some(cursor.clone());
                 *cancel_at = now + SHORT_WATCH_TIMEOUT;
                 Some(RoundRequest::ShortWatch)
             }
@@ -155,20 +158,20 @@ impl CatchUp {
         RoundRequest::Probe
     }
 
-    /// Applies the module's table to a failure that leaves the cursor usable.
+    /// Marks a failed probe or short watch to be repeated, if the module's table allows that. Without that mark,
+    /// [`next_request`](Self::next_request) lists. Call it for a failure that leaves the cursor usable.
     pub(super) fn request_failed(&mut self, fault: &Fault) {
         let is_outage = matches!(fault.code, 429 | 502..=504)
             || [reason::REFUSED, reason::DEADLINE].contains(&fault.reason.as_str());
         if !is_outage {
             if self.retries >= MAX_RETRIES {
-                // `step` stays, so `next_request` finds a probe or a short watch without a result, and lists.
                 return;
             }
             self.retries += 1;
         }
         match &mut self.step {
             Step::Probing => self.step = Step::ProbeToRepeat,
-            Step::Watching { must_pass, .. } => *must_pass = None,
+            Step::Watching { last_watch_from, .. } => *last_watch_from = None,
             Step::Idle | Step::Listing { .. } | Step::ProbeToRepeat | Step::Committing => {}
         }
     }
@@ -209,7 +212,7 @@ impl CatchUp {
     /// Takes the server's `newest` version as the target, if it can be compared with the cursor.
     pub(super) fn probed(&mut self, now: Time, newest: &Version) {
         if matches!(self.step, Step::Probing) && newest.is_decimal() && !newest.is_unset() {
-            self.step = Step::Watching { target: newest.clone(), must_pass: None, cancel_at: now };
+            self.step = Step::Watching { target: newest.clone(), last_watch_from: None, cancel_at: now };
         }
     }
 }

@@ -3,29 +3,14 @@
 //! A restored server accepts a watch from a version in its future, and stays silent. The check is a *probe*: the
 //! reflector cancels the watch, and requests the server's newest version with a list of one object.
 //!
-//! A probe is due at the first of three times. An event, a bookmark, a complete list or a successful probe shows the
-//! server's version, and resets all three.
+//! A probe is due when one of these happens first:
 //!
-//! 1. The end of the *quiet period*, 10 minutes by default after the server last showed its version.
-//! 2. One backoff step after a failed probe. The watch runs between the attempts, so that a server that refuses only
-//!    lists still delivers its events.
-//! 3. Soon after a watch opens, if the last failure is one that a restore causes:
+//! - The *quiet period* ends: the server has not shown its version for 10 minutes, by default.
+//! - One backoff step has passed since a failed probe. The watch runs meanwhile, so that a server that refuses only
+//!   lists still delivers its events.
+//! - A watch has opened after a failure that a restore causes. [`RestoreCheck::watch_opened`] has the delays.
 //!
-//! | The last failure | The probe follows the opening |
-//! |---|---|
-//! | A 5xx or no response, and no watch has opened for 5 s or more | at once |
-//! | A 5xx or no response, in a shorter outage | after 15 s |
-//! | A watch request has timed out | after 15 s |
-//! | An open watch broke after 15 s of silence or more | at once |
-//! | An open watch broke sooner | after 15 s |
-//!
-//! In each row it follows at once if the new watch has waited 5 s or more for its headers, which can hide an outage.
-//! "No response" is a connection that failed before the headers, and not a timeout. "At once" is after 1 s by default.
-//! The budget that informers share can postpone a probe. A break that repeats a proxy's idle timeout schedules none.
-//!
-//! A probe has a cost. Each new watch waits a minute for its first bookmark, and a busy kind keeps only 75 s of
-//! history, so the cursor may expire. A broken watch without an outage therefore gets one [brief](Attempt::Brief)
-//! attempt. If that fails, the watch resumes at once, and has 70 s for a bookmark before the next probe.
+//! An event, a bookmark, a complete list or a successful probe shows the server's version, and resets all three.
 
 use super::opening::LATE_HEADERS;
 use super::probe_budget::SharedProbeBudget;
@@ -66,7 +51,7 @@ pub(super) struct RestoreCheck {
 /// The probe that follows a failed watch. Its time is fixed only when the next watch opens.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 enum AfterFailure {
-    /// No failure of the table has occurred since the server last showed its version.
+    /// No failure that needs a probe has occurred since the server last showed its version.
     #[default]
     NoProbe,
     /// The server was down. The length of that outage decides when the probe is due.
@@ -79,11 +64,14 @@ enum AfterFailure {
     DueAt(Time, Attempt),
 }
 
+/// How hard a probe tries. The watch is closed meanwhile, and a new one waits a minute for its first bookmark. A busy
+/// kind keeps only 75 s of history, so a slow probe can let the cursor expire.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Attempt {
     /// The probe has the timeouts of a list, and is repeated with backoff.
     Full,
-    /// The probe has a short timeout, and is postponed if it fails.
+    /// For a failed watch without a sign of an outage. The probe has a short timeout. If it fails, the watch resumes at
+    /// once, and the next probe is [postponed](POSTPONED_FOR).
     Brief,
 }
 
@@ -119,7 +107,7 @@ impl RestoreCheck {
         self.unopened_since.get_or_insert(sent_at);
     }
 
-    /// Records that a watch has got a 5xx, or no response.
+    /// Records that a watch has got a 5xx, or no response because its connection failed before the headers.
     pub(super) fn server_failed(&mut self) {
         self.after_failure = AfterFailure::Outage;
         self.had_outage = true;
@@ -130,15 +118,27 @@ impl RestoreCheck {
         self.after_failure = AfterFailure::Delay(SILENCE_AFTER_FAILURE);
     }
 
+    /// Records that an open watch broke after `silence`. A known idle timeout of a proxy is not reported here.
     pub(super) fn watch_broke(&mut self, silence: Duration) {
-        // A long silence suggests a proxy's idle timeout, and a second break would confirm it. A probe restarts the
-        // silence, so it has to come at once, or the cursor could expire before that second break.
+        // A long silence suggests such a timeout, which is known only once a second watch has broken in the same way.
+        // A probe replaces that watch, and so delays its break. After a late probe, the cursor could expire first.
         let delay = if silence >= SILENCE_AFTER_FAILURE { Duration::ZERO } else { SILENCE_AFTER_FAILURE };
         self.after_failure = AfterFailure::Delay(delay);
     }
 
-    /// Fixes the time of the probe after a failure, by the table of this module. `header_delay` is how long the watch
-    /// that has now opened has waited for its response headers.
+    /// Schedules the probe after a failure. `header_delay` is how long the new watch has waited for its headers.
+    ///
+    /// | The last failure | The probe is due |
+    /// |---|---|
+    /// | Any below, if `header_delay` is 5 s or more | At once |
+    /// | A 5xx or no response, and no watch has opened for 5 s or more | At once |
+    /// | A 5xx or no response, in a shorter outage | After 15 s |
+    /// | A watch request has timed out | After 15 s |
+    /// | An open watch broke after 15 s of silence or more | At once |
+    /// | An open watch broke sooner | After 15 s |
+    ///
+    /// Even then, [`probe_at`](Self::probe_at) gives the watch 1 s by default, and [`try_start`](Self::try_start) may
+    /// postpone the probe.
     pub(super) fn watch_opened(&mut self, now: Time, header_delay: Duration) {
         let attempt = self.attempt_after_failure(header_delay);
         let probe_in = |delay| AfterFailure::DueAt(now + delay, attempt);

@@ -51,11 +51,12 @@ pub struct Misfit {
     pub(crate) pointer: String,
     /// Makes an empty list or map, if the type has expected one in place of a `null`.
     pub(crate) empty_collection: Option<fn() -> Value>,
-    /// Bit n is set if segment n of the pointer is a key of a map, as bit 1 for `/labels/app`. All values of a map have
-    /// one type, so the caller can edit them all at once.
+    /// Which segments of `pointer` are keys of a map, with one bit for each. For `/labels/app` it is `0b10`. All values
+    /// of a map have one type, so the caller can treat such a segment as a wildcard, and fix them all at once.
     pub(crate) map_keys: u64,
-    /// The misfit depends on a key or on the tag of an enum, so it says nothing about the other entries of a map.
-    is_about_one_entry: bool,
+    /// The key itself does not fit, or the value's type depends on an enum's tag. The same value may then fit in
+    /// another entry of a map, so no further bit of `map_keys` is set.
+    forbids_wildcard: bool,
     pub(crate) is_marker: bool,
     /// The name in the document, if it is not a variant of its enum.
     pub(super) unknown_variant: Option<String>,
@@ -84,16 +85,17 @@ impl Misfit {
     /// Moves the misfit from a member or element of this name to its container.
     fn prepend(mut self, name: &str) -> Self {
         self.pointer.insert_str(0, &segment(name));
-        // Each segment moves up by one. If the container is a map, `expected_map` then sets bit 0 for this one.
+        // Bit 0 is for the new segment. `expected_map` sets it if the container is a map.
         self.map_keys <<= 1;
         // Each container overwrites this, so only the document's own member `status` counts in the end.
         self.status_fields = self.struct_fields.take().filter(|_| name == "status");
         self
     }
 
+    /// Records that the type `type_name` has failed to read `value` as a map.
     fn expected_map(mut self, value: &Value, type_name: &str) -> Self {
         let is_in_an_entry = !self.pointer.is_empty();
-        if is_in_an_entry && is_map_type(type_name) && !self.is_about_one_entry {
+        if is_in_an_entry && is_map_type(type_name) && !self.forbids_wildcard {
             self.map_keys |= 1;
         }
         self.expected_collection(value, || json!({}))
@@ -243,19 +245,23 @@ impl<'de> MapAccess<'de> for Members<'de> {
 
     fn next_key_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<Option<S::Value>, Misfit> {
         let Some((name, _)) = self.0.peek() else { return Ok(None) };
-        let bad_key = |_| Misfit { is_about_one_entry: true, ..Misfit::default() }.prepend(name);
+        let bad_key = |_| Misfit { forbids_wildcard: true, ..Misfit::default() }.prepend(name);
         seed.deserialize(NameProbe(name)).map(Some).map_err(bad_key)
     }
 
     fn next_value_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<S::Value, Misfit> {
         let (name, value) = self.0.next().ok_or_else(Misfit::default)?;
         seed.deserialize(ValueProbe(value)).map_err(|mut misfit| {
-            // An ordinary seed is a `PhantomData`. That for the content of an adjacently tagged enum holds the tag.
-            let depends_on_tag = size_of::<S>() > 0;
-            misfit.is_about_one_entry |= depends_on_tag;
+            misfit.forbids_wildcard |= holds_enum_tag::<S>();
             misfit.prepend(name)
         })
     }
+}
+
+/// True if the seed `S` reads the content of an enum with `#[serde(tag, content)]`. serde keeps the tag in that seed.
+/// Its seed for any other value is a `PhantomData`, which has no size.
+fn holds_enum_tag<S>() -> bool {
+    size_of::<S>() > 0
 }
 
 /// Deserializes the name of a member. As the key of a map, it may stand for a number, a boolean or a variant.

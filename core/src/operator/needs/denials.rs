@@ -46,7 +46,7 @@ impl Needs {
     pub fn weigh(&self, denied: &BTreeSet<&Permission>, limit: Severity) -> Vec<(&Permission, Reason)> {
         let (lacking, granted): (Vec<_>, Vec<_>) = self.permissions().partition(|(it, _)| denied.contains(it));
         let granted_somewhere = BTreeSet::from_iter(granted.iter().map(|(permission, _)| &permission.access));
-        let granted_by_role = granted.iter().filter(|(permission, reason)| self.comes_from_role(permission, reason));
+        let granted_by_role = granted.iter().filter(|(permission, reason)| self.proves_role(permission, reason));
         let namespaces_with_role = BTreeSet::from_iter(granted_by_role.map(|(permission, _)| &permission.namespace));
 
         let mut weighed = Vec::new();
@@ -61,12 +61,13 @@ impl Needs {
         weighed
     }
 
-    /// True if this permission, when granted, shows that its namespace has a Role, and so still exists. To ask the
-    /// server for the namespace would need another permission.
-    fn comes_from_role(&self, permission: &Permission, reason: &Reason) -> bool {
-        // A replica is not ready without a required permission, so a working Role has it. But if the permission is also
-        // declared for the whole cluster or for all objects, that broader grant could be what allows it.
-        is_required(reason) && !permission.broader().any(|broader| self.declared.contains_key(&broader))
+    /// True if a grant of this permission shows that its namespace has a Role, and so still exists. Reading the
+    /// Namespace instead would need another permission.
+    fn proves_role(&self, permission: &Permission, reason: &Reason) -> bool {
+        // The grant may come from the same verb for the whole cluster or for all objects, if that is declared too.
+        let has_broader_grant = || permission.broader().any(|broader| self.declared.contains_key(&broader));
+        // Only required permissions count, because every working Role has those.
+        is_required(reason) && !has_broader_grant()
     }
 
     /// The verbs whose lack would explain the `refused` requests of a running replica, and make it not ready.
@@ -85,17 +86,19 @@ impl Needs {
 }
 
 impl<'a> Suspect<'a> {
-    /// `None` if the verb is not required in any of the `places` where it is declared, and no parent needs it.
+    /// `places` are the declarations of the verb `access`. Returns `None` if its lack would do no harm: it is not
+    /// required, and no parent's latest reconcile has had it refused.
     fn of(access: &Access, places: Vec<(&'a Permission, &Reason)>, usage: &Usage) -> Option<Self> {
-        let mut elsewhere = Vec::new();
-        if !places.iter().any(|(_, reason)| is_required(reason)) {
+        let is_required_somewhere = places.iter().any(|(_, reason)| is_required(reason));
+        let elsewhere = if is_required_somewhere {
+            Vec::new()
+        } else {
             let refused = usage.refused.iter().find(|request| may_need(&request.access, access))?;
-            // A Role may grant such a verb in only some namespaces, and the parents in those can work.
+            // Roles may grant a cluster-wide verb in other namespaces than the refused one. The parents there can work.
             let is_cluster_wide = places.iter().any(|(permission, _)| permission.namespace.is_empty());
-            if is_cluster_wide && !refused.namespace.is_empty() {
-                elsewhere = usage.likely_grants(access);
-            }
-        }
+            let is_refused_in_namespace = !refused.namespace.is_empty();
+            if is_cluster_wide && is_refused_in_namespace { usage.likely_grants(access) } else { Vec::new() }
+        };
         let declared = places.into_iter().map(|(place, why)| (place, why.with_severity(Severity::NotReady))).collect();
         Some(Suspect { declared, elsewhere })
     }

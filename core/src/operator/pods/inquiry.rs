@@ -7,8 +7,11 @@
 //! ```
 //!
 //! The caller sends the requests. [`delay`](Inquiry::delay) says when, [`events_of`](Inquiry::events_of) says what to
-//! list, and [`listed`](Inquiry::listed) reads the response. All lists share one rate limit, in which a workload may
-//! *reserve* a time. Lists of Events also take *turns*, so [`limit_events`](Inquiry::limit_events) follows `listed`.
+//! list, and [`listed`](Inquiry::listed) reads the response. Two limits can postpone a list:
+//!
+//! - Every list needs a permit of the operator's rate limit. If `delay` gets none, the limit *reserves* a later time.
+//! - For a list of Events, the workloads of a controller also take *turns*. Call
+//!   [`limit_events`](Inquiry::limit_events) after `listed`, to skip that list if it is not this workload's turn.
 
 use super::cause::{Cause, Evidence};
 use super::event_turns::EventTicket;
@@ -53,7 +56,8 @@ pub(crate) struct Inquiry {
     /// The earliest time of the next request.
     due: Time,
     /// The rate limit has reserved `due` for this workload, so that time must not move.
-    is_due_reserved: bool,
+    has_reservation: bool,
+    /// The caller has set a timer, as `delay` asks it to.
     has_timer: bool,
     next_list: NextList,
     /// This workload's place in the line for a list of Events.
@@ -79,7 +83,7 @@ impl Inquiry {
         let resource_version_hash = FixedState::default().hash_one(metadata.resource_version());
         if spec_hash != self.spec_hash {
             *self = Inquiry { spec_hash, due: now + FIRST_DELAY, ..Inquiry::default() };
-        } else if resource_version_hash != self.resource_version_hash && !self.is_due_reserved {
+        } else if resource_version_hash != self.resource_version_hash && !self.has_reservation {
             self.due = self.due.min(now + DELAY_AFTER_CHANGE);
         }
         self.resource_version_hash = resource_version_hash;
@@ -113,8 +117,8 @@ impl Inquiry {
         // A Pod in a crash loop is ready at times too. So after a known cause, a relapse is listed at once. A reserved
         // time stays, so that the workload keeps its place in the rate limit.
         let had_cause = !self.message.is_empty();
-        let due = if had_cause && !self.is_due_reserved { Time::ZERO } else { self.due };
-        *self = Inquiry { spec_hash: self.spec_hash, due, is_due_reserved: self.is_due_reserved, ..Inquiry::default() };
+        let due = if had_cause && !self.has_reservation { Time::ZERO } else { self.due };
+        *self = Inquiry { spec_hash: self.spec_hash, due, has_reservation: self.has_reservation, ..Inquiry::default() };
     }
 
     /// Returns the delay until the next request, for which the caller sets a timer. `None` means to send it now.
@@ -124,15 +128,15 @@ impl Inquiry {
             return Some(self.due.since(now));
         }
         // With a reservation, the request goes before those without one. The rate limit lets an old one expire.
-        let since_reservation = self.is_due_reserved.then(|| now.since(self.due));
+        let since_reservation = self.has_reservation.then(|| now.since(self.due));
         match pace.request(since_reservation) {
             Permit::Granted => {
-                self.is_due_reserved = false;
+                self.has_reservation = false;
                 None
             }
             // The rate limit has reserved a later time.
             Permit::Queued(delay) => {
-                self.is_due_reserved = true;
+                self.has_reservation = true;
                 self.due = now + delay;
                 Some(delay)
             }
@@ -161,15 +165,19 @@ impl Inquiry {
         }
     }
 
-    /// Skips the list of Events that the [listed](Self::listed) Pods call for, unless it is this workload's turn. The
-    /// known cause stays, and the Pods are polled meanwhile.
+    /// If Events are to be listed next but it is not this workload's turn, schedules a list of Pods instead. The
+    /// workload keeps its place in the line, and its known cause.
     pub(crate) fn limit_events(&mut self, now: Time, pace: &dyn SharedPace) {
-        if matches!(self.next_list, NextList::Pods) {
+        let needs_events = matches!(self.next_list, NextList::EventsAbout(_));
+        if !needs_events {
+            // Dropping the ticket leaves the line.
             self.events_ticket = None;
-        } else if let Some(delay) = pace.request_events(self.events_ticket.get_or_insert_default()) {
+            return;
+        }
+        if let Some(until_turn) = pace.request_events(self.events_ticket.get_or_insert_default()) {
             self.back_off(now);
-            // The turn begins with a list of Pods, because another Pod may be the cause by then.
-            self.due = self.due.min(now + delay);
+            // Even the turn begins with a list of Pods, because another Pod may be the cause by then.
+            self.due = self.due.min(now + until_turn);
         }
     }
 

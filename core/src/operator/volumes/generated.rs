@@ -54,10 +54,12 @@ const MAX_PREDECESSORS: usize = 16;
 pub(crate) struct Generated {
     pub(crate) at: u64,
     pub(crate) parent_created: u64,
-    /// The create-only Secrets that the parent's StatefulSets required then. They include its own name after a loss.
+    /// The names of the parent's create-only Secrets that may have been in use then:
     ///
-    /// In a rename, the StatefulSet may be applied before the Secret, and then no longer shows the old name. So after a
-    /// changed StatefulSet, each of the parent's create-only Secrets that the reconcile had not stated so far counts.
+    /// - this Secret's own name, if it was lost and generated again;
+    /// - those that a StatefulSet required;
+    /// - if the reconcile had already changed a StatefulSet, those that it had not stated so far. After a rename, the
+    ///   changed StatefulSet does not show the old name.
     pub(crate) predecessors: Vec<String>,
 }
 
@@ -85,9 +87,14 @@ impl Generated {
 
     /// True if the Secret `other` is a predecessor, and old enough to be the password of `claim`.
     fn may_be_old_password(&self, other: MetadataView<'_>, claim: &Claim) -> bool {
-        let predates_claim_or_parent = |other: Generated| other.at <= claim.created || other.at < self.parent_created;
+        if !self.has_predecessor(other) {
+            return false;
+        }
         // A Secret without the annotation predates that format, or a user has accepted it.
-        self.has_predecessor(other) && Generated::read(other).is_none_or(predates_claim_or_parent)
+        let Some(other) = Generated::read(other) else { return true };
+        let is_as_old_as_claim = other.at <= claim.created;
+        let is_from_earlier_parent = other.at < self.parent_created;
+        is_as_old_as_claim || is_from_earlier_parent
     }
 }
 

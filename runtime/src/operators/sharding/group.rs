@@ -4,10 +4,16 @@
 //! and the core's [`Assignment`] divides the shards among the members. For each shard that is assigned to this replica,
 //! the group keeps a [`Slot`], which campaigns for the shard's Lease and then runs the shard.
 //!
-//! A replica that cannot work stays out of the group, so that its shards go to the others:
+//! A replica that cannot work stays out of the group, so that its shards go to the others. The states are:
 //!
-//! - It is *yielding* if it lacks a permission or a CRD before it has tried to join, unless a list shows it is alone.
-//! - It is *withdrawn* if no shard has synced here and the sources of one keep failing, until those sync.
+//! | State | Shown by | Meaning |
+//! |---|---|---|
+//! | *Yielding* | `is_yielding` | It lacks a permission or a CRD, so it does not begin to join. |
+//! | Joining | `member_election` | It campaigns for its member Lease. |
+//! | Member | `has_member_lease` | It has acquired that Lease. |
+//! | *Withdrawn* | [`Ability::Withdrawn`] | It has released that Lease, because its first shard does not sync. |
+//!
+//! A replica does not yield if a list shows no other member. A withdrawn one joins again once that shard has synced.
 
 use super::host::{ManagedFactory, ShardHost};
 use super::options::Sharding;
@@ -61,8 +67,8 @@ pub(crate) struct ShardGroup {
     shards: Vec<Shard>,
     /// By the shard's index: those that are assigned to this replica, and those that it is still handing over.
     slots: BTreeMap<u16, Slot>,
-    /// The election for the member Lease.
-    member: Option<Arc<Elector>>,
+    member_election: Option<Arc<Elector>>,
+    /// `member_election` has acquired its Lease. Stays true until another election replaces it.
     has_member_lease: bool,
     is_yielding: bool,
     /// The server has shown that this replica may list and update the Leases. Stays true through later outages.
@@ -108,7 +114,7 @@ impl ShardGroup {
             identity,
             shards: Shard::all(by, shards).collect(),
             slots: BTreeMap::new(),
-            member: None,
+            member_election: None,
             is_yielding: false,
             has_member_lease: false,
             has_lease_permissions: false,
@@ -162,9 +168,10 @@ impl ShardGroup {
     fn update_membership(&mut self, factory: &FactoryCore, has_failed_check: bool) {
         if self.withdrawal().is_some_and(Withdrawal::poll_end) {
             self.ability = Ability::Unknown;
-            self.member.take_if(|member| member.has_ended());
+            self.member_election.take_if(|member| member.has_ended());
         }
-        self.is_yielding = has_failed_check && self.member.is_none() && !is_alone(&self.poller.assignment.lock());
+        self.is_yielding =
+            has_failed_check && self.member_election.is_none() && !is_alone(&self.poller.assignment.lock());
         if !self.stays_out() {
             self.join(factory);
         }
@@ -180,14 +187,16 @@ impl ShardGroup {
         self.listed_at = assignment.listed_at();
         let mut assigned = self.shards.clone();
         assigned.retain(|shard| assignment.is_assigned(*shard) && !self.stays_out());
-        let is_member = self.member.as_ref().is_some_and(|member| assignment.holder(member.key().name()).is_some());
+        let is_member =
+            self.member_election.as_ref().is_some_and(|member| assignment.holder(member.key().name()).is_some());
         drop(assignment);
 
         if matches!(self.ability, Ability::Unknown) && is_member && assigned.is_empty() {
             self.ability = Ability::Untestable;
         }
         let has_listed = self.listed_at > Time::ZERO;
-        self.has_lease_permissions |= has_listed && self.member.as_ref().is_some_and(|member| member.can_take_part());
+        self.has_lease_permissions |=
+            has_listed && self.member_election.as_ref().is_some_and(|member| member.can_take_part());
         assigned
     }
 
@@ -220,7 +229,7 @@ impl ShardGroup {
                 format!("leaving the shards of {} to other replicas: {}", self.key(), cause.unwrap_or_default());
             _ = guard::call(|| tracing::warn!("{}", Escaped(&message)));
             self.ability = Ability::Withdrawn(withdrawal);
-            if let Some(member) = &self.member {
+            if let Some(member) = &self.member_election {
                 member.handle(Input::Release);
             }
             for slot in self.slots.values_mut() {
@@ -245,27 +254,28 @@ impl ShardGroup {
         self.shards.iter().map(|shard| self.host.start_shard(*shard, Arc::clone(&may_run))).collect()
     }
 
-    /// Creates the member Lease, and a new one if it was lost.
+    /// Campaigns for a member Lease unless an election is running, and notes when that has acquired its Lease.
     fn join(&mut self, factory: &FactoryCore) {
-        match self.member.as_ref().map(|member| member.check()) {
-            // The Lease is acquired. The replica gets its shards from the first list that has it.
-            Some(Ok(Some(_expiry))) if !self.has_member_lease => {
-                self.has_member_lease = true;
-                self.poller.list_now();
-            }
-            Some(Ok(_)) => {}
+        let Some(Ok(held_until)) = self.member_election.as_ref().map(|member| member.check()) else {
             // There is no election yet, or it has ended.
-            None | Some(Err(_)) => {
-                let lease = self.poller.assignment.lock().member_lease(random_seed());
-                let mut candidate = self.candidate(&lease, factory);
-                // Creating a Lease does not show that it may be updated, so a dry run tests that.
-                if !self.has_lease_permissions {
-                    candidate = candidate.checking_permission();
-                }
-                self.member = Some(self.campaign(candidate));
-                self.has_member_lease = false;
-            }
+            return self.start_member_election(factory);
+        };
+        if held_until.is_some() && !self.has_member_lease {
+            self.has_member_lease = true;
+            // The replica gets its shards from the first list that shows its Lease.
+            self.poller.list_now();
         }
+    }
+
+    fn start_member_election(&mut self, factory: &FactoryCore) {
+        let lease = self.poller.assignment.lock().member_lease(random_seed());
+        let mut candidate = self.candidate(&lease, factory);
+        // Creating a Lease does not show that it may be updated, so a dry run tests that.
+        if !self.has_lease_permissions {
+            candidate = candidate.checking_permission();
+        }
+        self.member_election = Some(self.campaign(candidate));
+        self.has_member_lease = false;
     }
 
     fn candidate(&self, lease: &str, factory: &FactoryCore) -> Elector {
@@ -283,7 +293,7 @@ impl ShardGroup {
     /// Leaves the group and hands all shards over. Call it until [`has_ended`](Self::has_ended).
     pub(crate) fn drain(&mut self, now: Time, timeout: Duration) {
         self.stop_polling();
-        if let Some(member) = &self.member {
+        if let Some(member) = &self.member_election {
             member.handle(Input::Release);
         }
         self.slots.retain(|_, slot| {
@@ -294,7 +304,7 @@ impl ShardGroup {
 
     pub(crate) fn abort(&mut self, now: Time) {
         self.stop_polling();
-        if let Some(member) = &self.member {
+        if let Some(member) = &self.member_election {
             member.handle(Input::Abandon);
         }
         for slot in self.slots.values_mut() {
@@ -314,7 +324,7 @@ impl ShardGroup {
     pub(crate) fn has_ended(&self) -> bool {
         self.slots.is_empty()
             && self.withdrawal().is_none_or(Withdrawal::has_stopped)
-            && self.member.as_ref().is_none_or(|member| member.has_ended())
+            && self.member_election.as_ref().is_none_or(|member| member.has_ended())
     }
 
     /// True while a shard waits for its caches or for its work to end, which nothing signals.
@@ -343,7 +353,7 @@ impl ShardGroup {
     }
 
     pub(crate) fn statuses(&self) -> impl Iterator<Item = ShardStatus> {
-        let group_error = self.poller.list_error.lock().clone().or_else(|| self.member.as_ref()?.last_error());
+        let group_error = self.poller.list_error.lock().clone().or_else(|| self.member_election.as_ref()?.last_error());
         self.shards.iter().map(move |shard| {
             let slot = self.slots.get(&shard.index());
             let state = match slot {

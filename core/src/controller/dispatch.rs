@@ -30,7 +30,7 @@
 //!
 //! The queue has one timer for each key. The debounce, the retry and the requeue share it, and the earliest wins.
 //!
-//! A key's *trigger* is a number that says what has queued it: 0 for a retry or requeue, [`FOLLOW_UP_SOURCE`] for a
+//! A key's *trigger* is a number that says what has queued it: 0 if nothing is named, as in a retry, [`FOLLOW_UP_SOURCE`] for a
 //! follow-up, and otherwise the driver's number for a source. A follow-up's run skips the reconciler, and the other
 //! triggers only label logs and metrics. The queue stores a trigger as an [`Origin`].
 //!
@@ -94,7 +94,7 @@ pub struct Run {
 }
 
 impl Run {
-    /// The trigger that has queued the key, as given to [`Controller::enqueue_from`]; 0 for a retry or requeue.
+    /// The trigger that has queued the key, as given to [`Controller::enqueue_from`]; 0 if none was given, as in a retry.
     #[doc(hidden)]
     pub fn source(&self) -> u16 {
         self.trigger.number()

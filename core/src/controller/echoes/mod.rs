@@ -39,7 +39,7 @@ use writes::{Attribution, RecentWrites};
 /// How many updates are deferred during one run. Any further update enqueues the key.
 const MAX_DEFERRED: usize = 16;
 
-/// The shortest retry delay after the first, second and later failures in a row that have each changed the parent. The
+/// The shortest retry delay by the number of failures in a row that have each changed the parent. The
 /// default backoff alone would store 11 versions of the parent in 10 s, and send each to all of its watchers.
 const RETRY_DELAYS: [Duration; 4] = [Duration::ZERO, Duration::from_secs(1), Duration::from_secs(4), LONGEST_DELAY];
 const LONGEST_DELAY: Duration = Duration::from_secs(16);

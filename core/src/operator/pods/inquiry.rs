@@ -127,7 +127,7 @@ impl Inquiry {
         if now < self.due {
             return Some(self.due.since(now));
         }
-        // With a reservation, the request goes before those without one. The rate limit lets an old one expire.
+        // With a reservation, the request goes before those without one.
         let since_reservation = self.has_reservation.then(|| now.since(self.due));
         match pace.request(since_reservation) {
             Permit::Granted => {

@@ -317,7 +317,7 @@ impl<T: Object> ControllerBuilder<T> {
         self
     }
 
-    /// Declares that the adapter's workers [cancel](ControllerCore::cut_short) a reconcile at its deadline.
+    /// Declares that the adapter's workers cancel a reconcile at its deadline.
     pub fn cuts_short(mut self) -> Self {
         self.settings.cuts_short = true;
         self

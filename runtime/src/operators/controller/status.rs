@@ -25,7 +25,7 @@ pub struct ControllerStatus {
     pub active: usize,
     /// Keys that wait for a worker.
     pub depth: usize,
-    /// Keys that wait for a retry or requeue.
+    /// Keys that wait for a retry, a requeue or another timer.
     pub delayed: usize,
     /// How often a key was queued.
     pub adds: u64,

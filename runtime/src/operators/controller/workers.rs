@@ -1,7 +1,7 @@
 //! How many workers a controller has. A few are permanent, and the others exist only while they are needed.
 //!
 //! Below the limit, one worker is always free. It takes the next key and fires the timers, however many reconciles hang.
-//! At the limit, a task is freed at its deadline. A thread is not, so the manager's liveness fails.
+//! At the limit, a task is freed at its deadline. A thread is not; `is_hung` says when that fails the liveness probe.
 //!
 //! For a `Reconciler` without `workers`, the core's `Concurrency` decides whether a free worker may take a key.
 

@@ -120,9 +120,11 @@ fn remove_from(value: &mut Value, path: &[String]) -> Result<(), &'static str> {
 fn part_of(set: FieldSet<'_>, live: &Value, path: &[String]) -> Value {
     let Some((segment, rest)) = path.split_first() else { return set.0.clone() };
     let mut part = Value::Null;
-    let mut add = |element: &str, live: &Value| match part_of(set.child(element), live, rest) {
-        Value::Null => {}
-        below => part[element] = below,
+    let mut add = |element: &str, live: &Value| {
+        let below = part_of(set.child(element), live, rest);
+        if !below.is_null() {
+            part[element] = below;
+        }
     };
     if let Some(list) = live.as_array() {
         for (item, element) in list.iter().zip(set.list_keys().elements_of(list)) {

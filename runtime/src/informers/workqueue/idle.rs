@@ -1,6 +1,6 @@
-//! [`IdleWorkers`]: the callers that wait for a key, and which of them a change of the queue wakes.
+//! [`IdleThreads`]: the threads that wait for a key, and which of them a change of the queue wakes.
 //!
-//! Each has its own signal. Only one, the *timekeeper*, waits with a timer for the next delayed key.
+//! Each has its own signal. Only one, the *timekeeper*, waits with a timeout for the next delayed key.
 //!
 //! | After a change, the queue | Woken |
 //! |---|---|
@@ -8,16 +8,18 @@
 //! | Has a ready key | One |
 //! | Has a delayed key that no timekeeper waits for | One, to become the timekeeper |
 //!
-//! Taking a key and dropping a waiting future are changes too. So a woken worker either leaves nothing to do, or wakes
-//! the next. Wakeups are not counted, so a future that is woken and then not polled uses up only its own.
+//! Taking a key is a change too. So a woken thread either leaves nothing to do, or wakes the next.
+//!
+//! Tasks are all woken instead, because a woken task may not run for long. Its future may be set aside in a `select!`,
+//! and tokio runs it only after the task that has woken it yields.
 
 use crate::sync::{Arc, Signal};
 use informer_core::time::Time;
 use std::collections::BTreeMap;
 
-/// The threads and tasks that wait in `get` or `get_async`, and have not been woken. The queue's lock guards it.
+/// The threads that wait in `get`, and have not been woken. The queue's lock guards it.
 #[derive(Default)]
-pub(super) struct IdleWorkers {
+pub(super) struct IdleThreads {
     /// By [`Waiter::id`], which is the order of arrival.
     signals: BTreeMap<u64, Arc<Signal>>,
     last_id: u64,
@@ -31,12 +33,12 @@ struct Timekeeper {
     due: Time,
 }
 
-/// One wait of one worker. Pass it to [`IdleWorkers::remove`] when the wait ends.
+/// One wait of one thread. Pass it to [`IdleThreads::remove`] when the wait ends.
 pub(super) struct Waiter {
     id: u64,
-    /// Passes [`NOT_WOKEN`] when the worker must look at the queue again.
+    /// Passes [`NOT_WOKEN`] when the thread must look at the queue again.
     pub(super) signal: Arc<Signal>,
-    /// When the timekeeper must look again by itself. `None` for the other workers.
+    /// When the timekeeper must look again by itself. `None` for the other threads.
     pub(super) due: Option<Time>,
 }
 
@@ -44,7 +46,7 @@ pub(super) struct Waiter {
 pub(super) const NOT_WOKEN: u64 = 0;
 
 /// What a queue has for its idle workers.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq)]
 pub(super) enum Pending {
     Nothing,
     DelayedKey { due: Time },
@@ -52,7 +54,7 @@ pub(super) enum Pending {
     Shutdown,
 }
 
-/// The workers to wake, once the queue's lock is released.
+/// The threads to wake, once the queue's lock is released.
 #[must_use]
 pub(super) enum Wakeup {
     Nobody,
@@ -60,7 +62,7 @@ pub(super) enum Wakeup {
     All(BTreeMap<u64, Arc<Signal>>),
 }
 
-impl IdleWorkers {
+impl IdleThreads {
     #[inline]
     pub(super) fn is_empty(&self) -> bool {
         self.signals.is_empty()
@@ -71,7 +73,7 @@ impl IdleWorkers {
         self.signals.len()
     }
 
-    /// Adds a worker that has found no ready key. `next_due` is when the next delayed key becomes ready.
+    /// Adds a thread that has found no ready key. `next_due` is when the next delayed key becomes ready.
     pub(super) fn add(&mut self, next_due: Option<Time>) -> Waiter {
         self.last_id += 1;
         let id = self.last_id;
@@ -85,18 +87,12 @@ impl IdleWorkers {
         Waiter { id, signal, due }
     }
 
-    /// Ends a wait, whether or not the worker was woken.
+    /// Ends a wait, whether or not the thread was woken.
     pub(super) fn remove(&mut self, waiter: &Waiter) {
         self.take(waiter.id);
     }
 
-    /// False once the worker was woken, or another has become the timekeeper.
-    #[cfg(feature = "async")]
-    pub(super) fn is_timekeeper(&self, waiter: &Waiter) -> bool {
-        self.timekeeper_id() == Some(waiter.id)
-    }
-
-    /// Removes and returns the workers to wake, as in the table of the [module](self).
+    /// Removes and returns the threads to wake, as in the table of the [module](self).
     pub(super) fn wake_for(&mut self, pending: Pending) -> Wakeup {
         match pending {
             Pending::Nothing => Wakeup::Nobody,

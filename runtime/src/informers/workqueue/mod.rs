@@ -2,7 +2,7 @@
 //!
 //! The core's [`queue::WorkQueue`] decides which key is next. This module adds the lock, the clock and the waiting.
 //! Unlike in client-go, no background loop moves delayed keys: a waiting worker wakes when the next one is due.
-//! `idle` chooses the worker to wake, `worker` has the worker loops, and `enqueue` the handler that fills a queue.
+//! `idle` chooses the thread to wake, `worker` has the worker loops, and `enqueue` the handler that fills a queue.
 
 pub(crate) mod enqueue;
 mod idle;
@@ -21,7 +21,7 @@ pub use rate_limiter::RateLimiter;
 
 use crate::clock::{Clock, random_seed};
 use crate::sync::{Arc, Mutex, MutexGuard, Signal, deadline};
-use idle::{IdleWorkers, NOT_WOKEN, Pending, Waiter};
+use idle::{IdleThreads, NOT_WOKEN, Pending, Waiter};
 use informer_core::__private::queue::queued_at;
 use informer_core::queue::{self, QueueConfig, Ticket};
 use informer_core::time::Time;
@@ -65,8 +65,8 @@ pub struct WorkQueue<K>(Arc<Shared<K>>);
 /// The state that the clones of a queue share.
 struct Shared<K> {
     state: Mutex<State<K>>,
-    /// Wakes the callers that wait in `drain`.
-    drained: Signal,
+    /// Wakes the tasks that wait for a key, and the callers that wait in `drain`.
+    changed: Arc<Signal>,
     clock: Clock,
     limiter: RateLimiter<K>,
 }
@@ -74,19 +74,21 @@ struct Shared<K> {
 /// The core's queue and its waiters, behind the lock.
 struct State<K> {
     queue: queue::WorkQueue<K>,
-    idle: IdleWorkers,
+    idle: IdleThreads,
+    /// What the queue had when a caller last began to wait on `changed`. `None` if none has since its notification.
+    parked_at: Option<Pending>,
     /// Set once the queue has metrics.
     meter: Option<Box<Meter>>,
-    /// Wakes an async worker for delayed keys. Set by the first such wait.
+    /// Wakes async workers for delayed keys. Set by the first such wait.
     #[cfg(feature = "async")]
     timer: Option<task::Timer>,
 }
 
 /// What a worker finds in the queue.
-enum Polled<K: Clone + Eq + Hash> {
+enum Polled<K: Clone + Eq + Hash, W> {
     Ready(WorkItem<K>),
-    /// No key is ready, and the worker is one of the [`IdleWorkers`].
-    Idle(Waiter),
+    /// No key is ready, and the worker has begun this wait.
+    Idle(W),
     /// The queue is shut down, and has no more keys to hand out.
     Exhausted,
 }
@@ -103,12 +105,13 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
     pub fn with_rate_limiter(limiter: RateLimiter<K>) -> Self {
         let state = Mutex::new(State {
             queue: queue::WorkQueue::new(QueueConfig::new(random_seed()).limiter(limiter.bucket_only())),
-            idle: IdleWorkers::default(),
+            idle: IdleThreads::default(),
+            parked_at: None,
             meter: None,
             #[cfg(feature = "async")]
             timer: None,
         });
-        WorkQueue(Arc::new(Shared { state, drained: Signal::new(), clock: Clock::start(), limiter }))
+        WorkQueue(Arc::new(Shared { state, changed: Arc::default(), clock: Clock::start(), limiter }))
     }
 
     /// Queues a key, unless it is already waiting. All adds are ignored after [`shut_down`](Self::shut_down).
@@ -156,11 +159,15 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
     pub fn get(&self) -> Option<WorkItem<K>> {
         let mut last_wait = None;
         loop {
-            match self.poll_get(last_wait) {
+            let mut state = self.0.state.lock();
+            if let Some(waiter) = &last_wait {
+                state.idle.remove(waiter);
+            }
+            match self.poll_get(state, State::add_idle_thread) {
                 Polled::Ready(item) => return Some(item),
                 Polled::Exhausted => return None,
                 Polled::Idle(waiter) => {
-                    waiter.signal.wait_past(NOT_WOKEN, self.deadline_of(&waiter));
+                    waiter.signal.wait_past(NOT_WOKEN, waiter.due.and_then(|due| self.0.clock.at(due)));
                     last_wait = Some(waiter);
                 }
             }
@@ -211,7 +218,7 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
         let deadline = deadline(Instant::now(), timeout);
         self.shut_down();
         while let Some(seen) = self.poll_drained() {
-            if !self.0.drained.wait_past(seen, Some(deadline)) {
+            if !self.0.changed.wait_past(seen, Some(deadline)) {
                 return false;
             }
         }
@@ -235,22 +242,19 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
         Arc::<Shared<K>>::downgrade(&self.0)
     }
 
-    /// Ends the worker's last wait, if any. Then takes the next ready key, or else begins another wait.
-    fn poll_get(&self, last_wait: Option<Waiter>) -> Polled<K> {
-        let mut state = self.0.state.lock();
-        if let Some(waiter) = &last_wait {
-            state.idle.remove(waiter);
-        }
+    /// Takes the next ready key, or else calls `begin_wait` under the same lock, so that no wakeup is missed.
+    fn poll_get<W>(
+        &self,
+        mut state: MutexGuard<'_, State<K>>,
+        begin_wait: impl FnOnce(&mut State<K>) -> W,
+    ) -> Polled<K, W> {
         match self.take_key(&mut state) {
             Some(item) => {
                 self.wake_waiters(state);
                 Polled::Ready(item)
             }
             None if state.queue.is_exhausted() => Polled::Exhausted,
-            None => {
-                let next_due = state.next_due();
-                Polled::Idle(state.idle.add(next_due))
-            }
+            None => Polled::Idle(begin_wait(&mut state)),
         }
     }
 
@@ -266,15 +270,16 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
         Some(WorkItem { key, ticket: Some(ticket), started, queue: self.clone() })
     }
 
-    /// When a wait ends without a wakeup.
-    fn deadline_of(&self, waiter: &Waiter) -> Option<Instant> {
-        self.0.clock.at(waiter.due?)
+    /// The generation to wait past, or `None` if the queue is drained.
+    fn poll_drained(&self) -> Option<u64> {
+        let mut state = self.0.state.lock();
+        if state.queue.is_drained() { None } else { Some(self.park(&mut state)) }
     }
 
-    /// The generation to wait past, or `None` if the queue is drained. It is read under the lock, so no wakeup is missed.
-    fn poll_drained(&self) -> Option<u64> {
-        let state = self.0.state.lock();
-        if state.queue.is_drained() { None } else { Some(self.0.drained.generation()) }
+    /// Announces a wait on `changed`, and returns the generation to wait past.
+    fn park(&self, state: &mut State<K>) -> u64 {
+        state.parked_at = Some(state.pending());
+        self.0.changed.generation()
     }
 
     /// The time, if a delayed key or the metrics need it. Otherwise it is zero, which the core ignores like any past
@@ -297,17 +302,19 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
 
     /// Releases the lock after a change, and wakes the callers that have something to do.
     fn wake_waiters(&self, mut state: MutexGuard<'_, State<K>>) {
-        let is_drained = state.queue.is_drained();
-        if state.idle.is_empty() && !is_drained {
+        if state.idle.is_empty() && state.parked_at.is_none() {
             return;
         }
         let pending = state.pending();
-        let wakeup = state.idle.wake_for(pending);
+        let threads = state.idle.wake_for(pending);
+        // After the shutdown, any change may free a dirty key or end the drain.
+        let wakes_parked =
+            state.parked_at.take_if(|before| *before != pending || pending == Pending::Shutdown).is_some();
         drop(state);
 
-        wakeup.notify();
-        if is_drained {
-            self.0.drained.notify();
+        threads.notify();
+        if wakes_parked {
+            self.0.changed.notify();
         }
     }
 }
@@ -316,6 +323,11 @@ impl<K> State<K> {
     /// When the next delayed key becomes ready.
     fn next_due(&self) -> Option<Time> {
         self.queue.next_deadline().map(|due| due.at)
+    }
+
+    fn add_idle_thread(&mut self) -> Waiter {
+        let next_due = self.next_due();
+        self.idle.add(next_due)
     }
 
     fn pending(&self) -> Pending {

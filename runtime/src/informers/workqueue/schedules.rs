@@ -91,12 +91,12 @@ mod task {
     }
 
     #[test]
-    fn dropped_future_passes_its_wakeup_to_a_thread() {
+    fn key_reaches_a_thread_beside_a_dropped_future() {
         check_sampled(|| compete_with_dropped_future(WorkQueue::get));
     }
 
     #[test]
-    fn dropped_future_passes_its_wakeup_to_a_task() {
+    fn key_reaches_a_task_beside_a_dropped_future() {
         check_sampled(|| compete_with_dropped_future(|queue| block_on(queue.get_async())));
     }
 

@@ -1,6 +1,5 @@
 //! The async methods of the work queue. They work on any executor.
 
-use super::idle::{NOT_WOKEN, Waiter};
 use super::{Polled, WorkItem, WorkQueue};
 use crate::sync::{Arc, Signal};
 use std::hash::Hash;
@@ -10,9 +9,6 @@ use std::time::Instant;
 
 impl<K: Clone + Eq + Hash> WorkQueue<K> {
     /// Waits until a key is ready. Returns `None` once the queue is shut down and empty. Dropping the future loses no key.
-    ///
-    /// A key wakes one waiting worker. So keep polling the future or drop it: if it is set aside, a key can wait for it
-    /// although other workers are idle.
     ///
     /// The first wait for a delayed key starts a timer thread, which ends with the queue.
     ///
@@ -33,15 +29,18 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
     ///
     /// If the operating system cannot start that thread.
     pub async fn get_async(&self) -> Option<WorkItem<K>> {
-        let mut wait = Wait { queue: self, waiter: None };
         loop {
-            let waiter = match self.poll_get(wait.waiter.take()) {
+            let seen = match self.poll_get(self.0.state.lock(), |state| (self.park(state), state.next_due())) {
                 Polled::Ready(item) => return Some(item),
                 Polled::Exhausted => return None,
-                Polled::Idle(waiter) => wait.waiter.insert(waiter),
+                Polled::Idle((seen, next_due)) => {
+                    if let Some(due) = next_due.and_then(|due| self.0.clock.at(due)) {
+                        self.wake_at(due);
+                    }
+                    seen
+                }
             };
-            self.set_timer(waiter);
-            waiter.signal.past(NOT_WOKEN).await;
+            self.0.changed.past(seen).await;
         }
     }
 
@@ -52,72 +51,46 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
     pub async fn drain_async(&self) {
         self.shut_down();
         while let Some(seen) = self.poll_drained() {
-            self.0.drained.past(seen).await;
+            self.0.changed.past(seen).await;
         }
     }
 
-    /// Has the timer thread wake the timekeeper. The queue knows no executor whose timer it could use.
-    fn set_timer(&self, waiter: &Waiter) {
-        let Some(due) = self.deadline_of(waiter) else { return };
-        // Under the lock, so that a former timekeeper cannot replace the alarm of its successor.
+    /// Has the timer thread wake the waiters at `due`. The queue knows no executor whose timer it could use.
+    fn wake_at(&self, due: Instant) {
         let mut state = self.0.state.lock();
-        if state.idle.is_timekeeper(waiter) {
-            let timer = state.timer.get_or_insert_with(Timer::start);
-            timer.set(Alarm { due, signal: Arc::clone(&waiter.signal) });
-        }
+        let timer = state.timer.get_or_insert_with(|| Timer::start(Arc::clone(&self.0.changed)));
+        timer.notify_at(due);
     }
 }
 
-/// The wait of a `get_async`. If the future is dropped, this passes its wakeup or its timer on to another worker.
-struct Wait<'a, K: Clone + Eq + Hash> {
-    queue: &'a WorkQueue<K>,
-    waiter: Option<Waiter>,
-}
-
-impl<K: Clone + Eq + Hash> Drop for Wait<'_, K> {
-    fn drop(&mut self) {
-        if let Some(waiter) = &self.waiter {
-            let mut state = self.queue.0.state.lock();
-            state.idle.remove(waiter);
-            self.queue.wake_waiters(state);
-        }
-    }
-}
-
-/// A thread with one alarm. Setting another replaces it.
-pub(super) struct Timer(Sender<Alarm>);
-
-/// A signal, and when to notify it.
-struct Alarm {
-    due: Instant,
-    signal: Arc<Signal>,
-}
+/// A thread that notifies a signal at the earliest requested instant. That wakes every waiter, and each requests again.
+pub(super) struct Timer(Sender<Instant>);
 
 impl Timer {
-    fn start() -> Self {
-        let (sender, alarms) = mpsc::channel();
+    fn start(signal: Arc<Signal>) -> Self {
+        let (sender, requests) = mpsc::channel::<Instant>();
         thread::Builder::new()
             .name("informer-timer".into())
-            .spawn(move || run_timer(&alarms))
+            .spawn(move || run_timer(&requests, &signal))
             .expect("cannot start the work queue's timer thread");
         Timer(sender)
     }
 
-    fn set(&self, alarm: Alarm) {
-        _ = self.0.send(alarm); // the thread outlives the sender
+    fn notify_at(&self, due: Instant) {
+        _ = self.0.send(due); // the thread outlives the sender
     }
 }
 
 /// The loop of a [`Timer`]'s thread. It ends when the timer is dropped.
-fn run_timer(alarms: &Receiver<Alarm>) {
-    while let Ok(mut alarm) = alarms.recv() {
+fn run_timer(requests: &Receiver<Instant>, signal: &Signal) {
+    while let Ok(mut due) = requests.recv() {
         loop {
-            match alarms.recv_timeout(alarm.due.saturating_duration_since(Instant::now())) {
-                Ok(newer) => alarm = newer,
+            match requests.recv_timeout(due.saturating_duration_since(Instant::now())) {
+                Ok(other) => due = due.min(other),
                 Err(RecvTimeoutError::Timeout) => break,
                 Err(RecvTimeoutError::Disconnected) => return,
             }
         }
-        alarm.signal.notify();
+        signal.notify();
     }
 }

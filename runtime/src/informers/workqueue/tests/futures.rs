@@ -48,12 +48,11 @@ fn idle_workers(queue: &Queue, count: usize) -> Vec<Getter<'_>> {
     (0..count).map(|_| Task::waiting(queue.get_async())).collect()
 }
 
-/// Removes the only worker that is woken.
+/// Removes one of the workers, which must all be woken.
 #[track_caller]
 fn take_woken<'a>(workers: &mut Vec<Getter<'a>>) -> Getter<'a> {
-    let woken: Vec<_> = (0..workers.len()).filter(|index| workers[*index].is_woken()).collect();
-    assert_eq!(woken.len(), 1, "{woken:?}");
-    workers.remove(woken[0])
+    assert!(workers.iter().all(Task::is_woken));
+    workers.remove(0)
 }
 
 #[track_caller]
@@ -63,75 +62,39 @@ fn item_of(mut worker: Getter<'_>) -> WorkItem<&'static str> {
 }
 
 #[test]
-fn key_wakes_one_worker_and_the_shutdown_wakes_all() {
-    let queue = Queue::new();
-    let mut workers = idle_workers(&queue, 32);
-    queue.add("a");
-    let item = item_of(take_woken(&mut workers));
-    queue.add("a");
-    assert!(!workers.iter().any(Task::is_woken), "the key is in flight");
-    item.done();
-    item_of(take_woken(&mut workers)).done();
-    assert!(!workers.iter().any(Task::is_woken));
-
-    queue.shut_down();
-    assert!(workers.iter().all(Task::is_woken));
-    assert!(workers.iter_mut().all(|worker| matches!(worker.poll(), Poll::Ready(None))));
-}
-
-#[test]
-fn dropped_future_passes_its_wakeup_on() {
+fn key_reaches_a_task_although_other_futures_are_dropped_or_set_aside() {
     let queue = Queue::new();
     let mut workers = idle_workers(&queue, 3);
     queue.add("a");
     drop(take_woken(&mut workers));
-    drop(take_woken(&mut workers));
-    assert_eq!(*item_of(take_woken(&mut workers)), "a");
-    assert_eq!(queue.0.state.lock().idle.len(), 0);
-}
-
-#[test]
-fn future_that_is_set_aside_uses_up_one_wakeup() {
-    let queue = Queue::new();
-    let mut workers = idle_workers(&queue, 3);
-    queue.add("a");
     let _set_aside = take_woken(&mut workers);
-    queue.try_get().unwrap().done();
-    queue.add("b");
-    assert_eq!(*item_of(take_woken(&mut workers)), "b");
+    assert_eq!(*item_of(take_woken(&mut workers)), "a");
 }
 
 #[test]
-fn timekeeper_is_woken_last_and_passes_its_timer_on() {
+fn key_in_flight_wakes_no_task_until_it_is_done() {
     let queue = Queue::new();
-    let mut workers = idle_workers(&queue, 3);
-    queue.add_after("late", HOUR);
-    let mut timekeeper = take_woken(&mut workers);
-    assert!(timekeeper.poll().is_pending());
-
     queue.add("a");
-    item_of(take_woken(&mut workers)).done();
-    assert!(!timekeeper.is_woken() && !workers[0].is_woken());
-    drop(timekeeper);
-    assert!(workers[0].is_woken());
+    let item = queue.get().unwrap();
+    let mut workers = idle_workers(&queue, 2);
+    queue.add("a");
+    assert!(!workers.iter().any(Task::is_woken));
+    item.done();
+    assert_eq!(*item_of(take_woken(&mut workers)), "a");
 }
 
 #[test]
-fn thread_gets_the_delayed_key_of_a_dropped_future() {
+fn thread_gets_ready_and_delayed_keys_beside_a_future_that_is_set_aside() {
     let queue = Queue::new();
-    thread::scope(|scope| {
-        let thread = scope.spawn(|| *queue.get().unwrap());
-        wait_until_idle(&queue, 1);
-        let mut task = Task::waiting(queue.get_async());
-        queue.add_after("a", 50 * MS);
-        assert!(task.is_woken(), "it is the latest arrival");
-        // On a slow machine the key is due already.
-        if let Poll::Ready(item) = task.poll() {
-            queue.add(*item.unwrap());
-        }
-        drop(task);
-        assert_eq!(thread.join().unwrap(), "a");
-    });
+    for delay in [Duration::ZERO, 20 * MS] {
+        thread::scope(|scope| {
+            let thread = scope.spawn(|| *queue.get().unwrap());
+            wait_until_idle(&queue, 1);
+            let _set_aside = Task::waiting(queue.get_async());
+            queue.add_after("a", delay);
+            assert_eq!(thread.join().unwrap(), "a");
+        });
+    }
 }
 
 #[test]
@@ -206,7 +169,7 @@ fn panic_in_creating_polling_or_dropping_the_future_is_a_failure() {
     for key in keys {
         queue.add(key);
     }
-    let worker = Task::waiting(queue.work_async(|key| -> Pin<Box<dyn Future<Output = _>>> {
+    let mut worker = Task::waiting(queue.work_async(|key| -> Pin<Box<dyn Future<Output = _>>> {
         match key {
             "create" => resume_unwind(Box::new("on purpose")),
             "poll" => Box::pin(async { resume_unwind(Box::new("on purpose")) }),
@@ -215,6 +178,9 @@ fn panic_in_creating_polling_or_dropping_the_future_is_a_failure() {
             _ => Box::pin(ready(Ok(()))),
         }
     }));
+    while worker.is_woken() {
+        assert!(worker.poll().is_pending());
+    }
     drop(worker);
     assert_eq!(keys.map(|key| queue.num_requeues(&key)), [1, 1, 1, 0, 1]);
     let state = queue.0.state.lock();
@@ -222,12 +188,12 @@ fn panic_in_creating_polling_or_dropping_the_future_is_a_failure() {
 }
 
 #[test]
-fn worker_that_never_waits_yields() {
+fn worker_that_never_waits_yields_after_each_key() {
     let queue = WorkQueue::new();
     for key in 0..1_000 {
         queue.add(key);
     }
     let worker = Task::waiting(queue.work_async(|_| ready(Ok::<(), String>(()))));
     assert!(worker.is_woken());
-    assert!((1..1_000).contains(&queue.len()));
+    assert_eq!(queue.len(), 999);
 }

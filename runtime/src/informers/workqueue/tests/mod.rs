@@ -33,6 +33,17 @@ fn token_bucket_and_custom_limiter_both_delay() {
 }
 
 #[test]
+fn key_wakes_one_thread_and_the_shutdown_wakes_all() {
+    let mut idle = IdleThreads::default();
+    let waiters = Vec::from_iter((0..32).map(|_| idle.add(None)));
+    let woken = || waiters.iter().filter(|waiter| waiter.signal.generation() != NOT_WOKEN).count();
+    idle.wake_for(Pending::ReadyKey).notify();
+    assert_eq!(woken(), 1);
+    idle.wake_for(Pending::Shutdown).notify();
+    assert_eq!(woken(), 32);
+}
+
+#[test]
 fn earlier_delay_wakes_a_blocked_thread() {
     let queue = WorkQueue::new();
     queue.add_after("late", HOUR);
@@ -106,7 +117,9 @@ fn async_get_wakes_for_each_delayed_key_without_a_runtime() {
     queue.add_after(0, HOUR);
     thread::scope(|scope| {
         let worker = scope.spawn(|| [(); 2].map(|()| *block_on(queue.get_async()).unwrap()));
-        wait_until_idle(&queue, 1);
+        while queue.0.state.lock().parked_at.is_none() {
+            thread::sleep(MS);
+        }
         queue.add_after(1, MS);
         queue.add_after(2, 20 * MS);
         assert_eq!(worker.join().unwrap(), [1, 2]);

@@ -10,9 +10,6 @@ use std::hash::Hash;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
-/// Keys after which a worker yields, so that one whose function never waits does not starve the other tasks.
-const BURST: usize = 64;
-
 impl<K: Clone + Eq + Hash + Debug> WorkQueue<K> {
     /// Returns one worker as a future: it awaits `function` for each key, until the queue is shut down and empty.
     ///
@@ -20,7 +17,7 @@ impl<K: Clone + Eq + Hash + Debug> WorkQueue<K> {
     /// Each has its own clone of the queue.
     ///
     /// If the future is dropped while it has a key, that key is ready again at once, and no failure is counted. That
-    /// holds after the shutdown too, so a [drain](Self::drain_async) then needs another worker.
+    /// holds after the shutdown too, so a [drain](Self::drain_async) then needs a newly started worker.
     ///
     /// ```
     /// # use informer_runtime::exports as informer_tokio;
@@ -51,12 +48,12 @@ impl<K: Clone + Eq + Hash + Debug> WorkQueue<K> {
     {
         let queue = self.clone();
         async move {
-            loop {
-                for _ in 0..BURST {
-                    let Some(item) = queue.get_async().await else { return };
-                    let Some(mut attempt) = Attempt::start(item, &mut function) else { continue };
+            while let Some(item) = queue.get_async().await {
+                if let Some(mut attempt) = Attempt::start(item, &mut function) {
                     poll_fn(|cx| attempt.poll(cx)).await;
                 }
+                // A function that never waits would otherwise starve the other tasks. tokio serves its sockets and timers
+                // only once in 61 polls, so yielding less often would delay them for seconds.
                 yield_now().await;
             }
         }

@@ -60,6 +60,7 @@ pub mod controller {
 pub mod decode {
     pub use crate::decode::codec::{decode_as_parents, filter_mut, is_saved_in_part};
     pub use crate::decode::filter::{Encoded, Filter};
+    pub use crate::decode::job::fresh_objects;
     pub use crate::decode::parent::{
         Misfits, Probe, Variants, approximate_parent, check_parent, decode_parent, decode_status_fields, probe,
     };

@@ -21,7 +21,7 @@ use crate::informer::reclaim::Reclaimer;
 use crate::informer::{InformerSpec, Inner};
 use crate::sync::Arc;
 use crate::sync::atomic::Ordering;
-use informer_core::__private::decode::{Filter, decode_as_parents, filter_mut, is_saved_in_part};
+use informer_core::__private::decode::{Filter, decode_as_parents, filter_mut, fresh_objects, is_saved_in_part};
 use informer_core::__private::informer::{AnyMachine, ControlInput, changes_namespaces, left_out};
 use informer_core::__private::projection::{decode_unchanged_again, projection_of};
 use informer_core::decode::{Codec, DecodeJob};
@@ -44,7 +44,7 @@ pub(super) struct Pipeline<T> {
     inner: Arc<Inner<T>>,
     /// The objects that commits have replaced. The next decode drops them, and reuses their memory.
     reclaimer: Reclaimer<T>,
-    /// How many items were decoded since the last commit. During a list, the store has none of them yet.
+    /// How many objects were decoded since the last commit. During a list, the store has none of them yet.
     uncommitted: usize,
     /// The mutation detector, if the program has enabled it.
     detector: Option<Quiet<Box<Detector<T>>>>,
@@ -238,10 +238,10 @@ impl<T: Send + Sync + 'static> Pipeline<T> {
             (Quiet::new(store.indexers()), store.len())
         });
 
-        self.uncommitted += job.len();
         let weight = Weight::of::<T>(cached.max(self.uncommitted));
         let replaced = self.reclaimer.take(&job);
         let decoded = self.inner.shared.decode_pool.decode(job, &self.codec, &indexers, replaced, weight);
+        self.uncommitted += fresh_objects(&decoded);
         self.machine.handle(now, Input::Decoded(decoded));
     }
 

@@ -126,7 +126,7 @@ impl<'a> ApplyChild<'a> {
             _ if self.kind.is_undecodable(&self.id.key) => CacheEntry::Unknown,
             (Some((uid, version)), _) => CacheEntry::Present { uid, version },
             (None, Some(deleted)) => CacheEntry::Deleted(deleted.to_json()?),
-            // The last call has found the name in use, by an object that the cache's filter may hide.
+            // The cache's filter may hide the object: it has stopped passing it, or the last call found its name in use.
             (None, None) if is_left_out => CacheEntry::Unknown,
             (None, None) => CacheEntry::Missing,
         };

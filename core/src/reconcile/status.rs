@@ -20,7 +20,7 @@
 //!    └──────────── conflict ────────────┘
 //! ```
 //!
-//! A migration has two causes. It changes nothing in a plan, if it finds nothing to update, or if it is rejected.
+//! A migration has two causes. It changes nothing if this is a plan, if it finds nothing to update, or if it is rejected.
 //!
 //! | The cause | After a change | After no change |
 //! |---|---|---|

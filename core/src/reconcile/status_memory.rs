@@ -34,7 +34,7 @@ pub(super) struct StatusRecord {
     pub(super) digest: Option<StatusDigest>,
     /// The fields of the last successful write.
     pub(super) fields: Option<StatedFields>,
-    /// This process has migrated the object's `managedFields`, or was not allowed to.
+    /// This process has tried to migrate the object's `managedFields`, whatever the result.
     pub(super) has_tried_migration: bool,
 }
 

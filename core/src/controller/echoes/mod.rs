@@ -200,7 +200,7 @@ impl History {
 
     fn record_failure(&mut self, verdict: &Verdict) {
         // The run before has succeeded, and the echo of its write may still arrive. That echo has to run the key. But
-        // after a failure, the echoes of all known writes are dropped, so the write is forgotten.
+        // after a failure, a proven echo is dropped, so the write is forgotten.
         let run_before = self.last_ended;
         if matches!(run_before, LastRun::ChangedStatus { .. }) {
             self.writes.forget_earlier_run();

@@ -134,7 +134,8 @@ impl Child {
     /// Give this option to the ConfigMaps, Secrets and ServiceAccount of a kept workload too. Otherwise a controller
     /// from `Controller::reconcile` reports those that the workload requires as `LeftoverChild`. Those of a custom
     /// resource, or of a workload that is scaled to zero, stay without a report. Those of a Job are pruned, and so are
-    /// those that a custom resource names in other fields than a Pod's, or of a kind that is cached as `MetadataOnly`.
+    /// those that a custom resource names in other fields than a Pod's, and those of a workload that is cached
+    /// as `MetadataOnly`.
     pub fn keep(mut self) -> Self {
         self.options.keep = true;
         self

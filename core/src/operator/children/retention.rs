@@ -72,7 +72,7 @@ pub(crate) fn mentions(workload: &Value, resource: &Resource, name: &str) -> boo
     refers(&workload["spec"], holders(resource), &|reference| is_named(reference, name))
 }
 
-/// True if any string in the spec of a custom resource is `name` or `NAMESPACE/name`, or if its cache omits the spec.
+/// True if any string in the spec of a custom resource is `name` or ends in `/name`, or if it has no spec.
 pub(crate) fn may_name(custom: &Value, name: &str) -> bool {
     fn has_name(value: &Value, name: &str) -> bool {
         text(value).rsplit('/').next() == Some(name)

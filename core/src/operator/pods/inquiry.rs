@@ -57,7 +57,7 @@ pub(crate) struct Inquiry {
     due: Time,
     /// The rate limit has reserved `due` for this workload, so that time must not move.
     has_reservation: bool,
-    /// The caller has set a timer, as `delay` asks it to.
+    /// `delay` was called since the last `unschedule`, so a timer is set or a request is being sent.
     has_timer: bool,
     next_list: NextList,
     /// This workload's place in the line for a list of Events.
@@ -127,7 +127,7 @@ impl Inquiry {
         if now < self.due {
             return Some(self.due.since(now));
         }
-        // With a reservation, the request goes before those without one.
+        // With a reservation, the request goes before those without one. A reservation can expire.
         let since_reservation = self.has_reservation.then(|| now.since(self.due));
         match pace.request(since_reservation) {
             Permit::Granted => {

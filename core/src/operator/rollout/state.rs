@@ -11,7 +11,7 @@ use alloc::format;
 use alloc::string::String;
 use serde_json::{Value, json};
 
-/// The completed revision of a parent that is older than its controller's first rollout.
+/// The completed revision of a parent that has completed none, or has given up its slot.
 pub(super) const UNKNOWN_REVISION: &str = "none";
 
 const ARROW: &str = " -> ";

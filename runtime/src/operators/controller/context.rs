@@ -115,7 +115,7 @@ impl<T: Send + Sync + 'static> Context<T> {
     }
 
     /// True once the controller was aborted, the process has lost leadership, or this reconcile has read a cache that the
-    /// manager did not wait for and that has not synced. API writes fail from then on.
+    /// manager did not wait for and that has not synced or is behind. API writes fail from then on.
     ///
     /// A long reconcile on a thread should check this and return; an async one is dropped at its next `await`.
     pub fn is_cancelled(&self) -> bool {

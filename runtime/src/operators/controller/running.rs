@@ -3,8 +3,9 @@
 //! The scheduling state is in one [`ControllerState`], behind one lock. The methods here change it under that lock, and
 //! only afterwards wake workers and call the observer, which is user code.
 //!
-//! An event enqueues a key in one of three ways, which differ only if the key is running. If that run fails after a
-//! long wait for the server, its key may move to the *backlog*, the keys of low priority.
+//! An event enqueues a key in one of three ways. `Echoes` may delay or drop an update of the key's own object. Apart
+//! from that, they differ only if the key is running. If that run fails after a long wait for the server, its key may
+//! move to the *backlog*, the keys of low priority.
 //!
 //! | Method | The event | It is enqueued | It keeps the key out of the backlog |
 //! |---|---|---|---|

@@ -116,7 +116,7 @@ impl ReconcileScope {
     /// Removes the values of Secrets from the verdict. A result cannot be trusted if the reconcile's writes were
     /// refused, so anything but a panic becomes a retry in two cases:
     ///
-    /// - It has read a cache that is behind.
+    /// - It has read a cache that has not synced, or is behind.
     /// - It was cancelled, and `standby_on_lease_loss` lets the controller run again.
     pub(super) fn override_verdict(&self, mut verdict: Verdict) -> Verdict {
         if let Some(message) = message_mut(&mut verdict) {

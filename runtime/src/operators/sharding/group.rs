@@ -11,7 +11,7 @@
 //! | *Yielding* | `is_yielding` | It lacks a permission or a CRD, so it does not begin to join. |
 //! | Joining | `member_election` | It campaigns for its member Lease. |
 //! | Member | `has_member_lease` | It has acquired that Lease. |
-//! | *Withdrawn* | [`Ability::Withdrawn`] | It has released that Lease, because its first shard does not sync. |
+//! | *Withdrawn* | [`Ability::Withdrawn`] | It has released that Lease, because no shard has synced here, and one keeps failing. |
 //!
 //! A replica does not yield if a list shows no other member. A withdrawn one joins again once that shard has synced.
 

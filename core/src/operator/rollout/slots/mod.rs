@@ -95,7 +95,7 @@ impl Slots {
         self.reservations.cancel(key);
     }
 
-    /// A container of this [sentinel](Role::Sentinel) has restarted since it completed, or paused after its turn.
+    /// A container of this [sentinel](Role::Sentinel) has restarted since the parent completed, or paused after its turn.
     pub(crate) fn report_crash(&mut self, key: Key) {
         self.crashed.entry(key).or_default();
     }

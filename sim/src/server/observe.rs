@@ -96,6 +96,11 @@ impl Server {
         result
     }
 
+    /// The author of the write in progress.
+    pub(super) fn author(&self) -> Author {
+        self.observation.author
+    }
+
     /// Reports the change that was just committed to table `at`.
     pub(super) fn report_write(&mut self, at: usize) {
         let Some(mut observer) = self.observation.observer.take() else { return };

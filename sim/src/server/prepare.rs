@@ -2,6 +2,7 @@
 //! field ownership.
 
 use super::Server;
+use super::observe::Author;
 use super::route::Target;
 use super::subresource::check_scale_paths;
 use crate::definition;
@@ -126,7 +127,8 @@ impl Server {
         let schema = table.shape.schema();
         let manager = options.manager(false);
         let anonymous = options.manager.is_empty();
-        let checks_nulls = shape.custom && options.applied.is_some();
+        // A test's fixture may have an empty YAML key, which plain `kubectl apply` accepts.
+        let checks_nulls = shape.custom && options.applied.is_some() && self.author() == Author::Client;
         let nulls = if checks_nulls { applied_nulls(&original, old, schema) } else { Vec::new() };
         let inherits = sent_managed.is_null() || !options.subresource.is_empty();
         let managers = options.applied.unwrap_or_else(|| {
@@ -251,7 +253,7 @@ impl Server {
             causes.extend(nulls);
             check_names(new, old, shape.schema(), &mut causes);
             if let Some(paths) = &shape.scale {
-                check_scale_paths(new, paths, target.is_status(), &mut causes);
+                check_scale_paths(new, old, paths, target.is_status(), &mut causes);
             }
             #[cfg(feature = "cel")]
             if shape.has_cel_rules && causes.is_empty() {

@@ -6,6 +6,7 @@ use super::route::Target;
 use super::write::Replace;
 use super::{Reply, Server};
 use crate::message::HttpRequest;
+use crate::schema::normalize::fill_defaults;
 use crate::schema::{Schema, text};
 use crate::shape::ScalePaths;
 use crate::status::{Cause, Named, Status};
@@ -18,7 +19,7 @@ impl Server {
         let object = self.find(target)?;
         let shape = &self.tables[target.table].shape;
         let path = shape.scale.clone().unwrap_or_default().spec_replicas_path;
-        if shape.custom && value_at(&parse(object.json().as_bytes())?, &path).is_none() {
+        if shape.custom && value_at(&self.with_defaults(target, object.json())?, &path).is_none() {
             let why = format!("the spec replicas field {path:?} does not exist");
             let status = Status::new(500, "InternalError", format!("Internal error occurred: {why}"));
             return Err(status.with_causes(vec![Cause::new("", "", why)]));
@@ -26,9 +27,19 @@ impl Server {
         Ok(Reply::Json { status: 200, text: self.scale_of(target, object.json())? })
     }
 
+    /// Parses a stored object. A custom resource gets the defaults that a real server adds at each read.
+    fn with_defaults(&self, target: &Target, json: &str) -> Result<Value, Status> {
+        let shape = &self.tables[target.table].shape;
+        let mut object = parse(json.as_bytes())?;
+        if shape.custom {
+            fill_defaults(&mut object, shape.schema());
+        }
+        Ok(object)
+    }
+
     /// The `Scale` of an object.
     fn scale_of(&self, target: &Target, json: &str) -> Result<String, Status> {
-        let object = parse(json.as_bytes())?;
+        let object = self.with_defaults(target, json)?;
         let paths = self.tables[target.table].shape.scale.clone().unwrap_or_default();
         let at = |path: &str| value_at(&object, path).unwrap_or(&Value::Null);
         let names = ["name", "namespace", "uid", "resourceVersion", "creationTimestamp"].into_iter();
@@ -93,11 +104,20 @@ impl Server {
     }
 }
 
-/// Adds the violations by the values that the `Scale` of a custom resource would show. Each of them may be absent.
-pub(super) fn check_scale_paths(object: &Value, paths: &ScalePaths, is_status_write: bool, causes: &mut Vec<Cause>) {
+/// Adds the violations by the values that the `Scale` of a custom resource would show. Each of them may be absent, or stay
+/// as `Server::put` has stored it.
+pub(super) fn check_scale_paths(
+    object: &Value,
+    old: Option<&Value>,
+    paths: &ScalePaths,
+    is_status_write: bool,
+    causes: &mut Vec<Cause>,
+) {
+    let changed =
+        |path: &str| value_at(object, path).filter(|&new| old.and_then(|old| value_at(old, path)) != Some(new));
     let spec_path = (!is_status_write).then_some(&paths.spec_replicas_path);
     for path in spec_path.into_iter().chain([&paths.status_replicas_path]) {
-        let Some(count) = value_at(object, path) else { continue };
+        let Some(count) = changed(path) else { continue };
         let why = match count.as_f64().filter(|count| count.fract() == 0.0) {
             Some(count) if count > f64::from(i32::MAX) => format!("should be less than or equal to {}", i32::MAX),
             Some(count) if count >= 0.0 => continue,
@@ -105,7 +125,7 @@ pub(super) fn check_scale_paths(object: &Value, paths: &ScalePaths, is_status_wr
         };
         causes.push(Cause::invalid(path.clone(), count, why));
     }
-    if let Some(selector) = value_at(object, &paths.label_selector_path).filter(|it| !it.is_string()) {
+    if let Some(selector) = changed(&paths.label_selector_path).filter(|it| !it.is_string()) {
         causes.push(Cause::invalid(paths.label_selector_path.clone(), selector, "should be a string, such as app=web"));
     }
 }

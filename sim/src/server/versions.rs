@@ -10,6 +10,7 @@ use crate::definition::Definition;
 use crate::kinds::{self, autoscaler};
 use crate::object::{Draft, StoredObject};
 use crate::schema::normalize::{fill_defaults, prune};
+use crate::shape::Shape;
 use crate::status::Status;
 use crate::table::Table;
 use informer_core::Key;
@@ -82,6 +83,7 @@ impl Server {
     pub(super) fn serve_versions(&mut self, definition: Definition, previous: Option<usize>) {
         let mut objects = previous.map(|at| Arc::clone(self.tables[at].objects())).unwrap_or_default();
         let mut unused = previous.map(|at| self.versions_of(at)).unwrap_or_default();
+        let old_shape = previous.map(|at| self.tables[at].shape.clone());
         let mut tables = Vec::new();
         for version in definition.versions {
             let path = route::of(&version.resource.group, &version.resource.version, &version.resource.plural);
@@ -117,8 +119,8 @@ impl Server {
             self.drop_table(at);
         }
         tables.retain(|&at| !self.tables[at].shape.needs_webhook);
-        if previous == Some(storage) {
-            self.hide_undeclared_fields(storage);
+        if let Some(old_shape) = old_shape.filter(|_| previous == Some(storage)) {
+            self.hide_undeclared_fields(storage, &old_shape);
             objects = Arc::clone(self.tables[storage].objects());
         }
         for &at in tables.iter().filter(|&&at| Some(at) != previous) {
@@ -133,22 +135,18 @@ impl Server {
 
     /// Prunes the objects of a storage table by its changed schema, and keeps their versions. A real server does that at
     /// each read, so a field that is declared again comes back, unless its object was written in between.
-    fn hide_undeclared_fields(&mut self, storage: usize) {
+    fn hide_undeclared_fields(&mut self, storage: usize, old_shape: &Shape) {
         let table = &mut self.tables[storage];
         let earlier = std::mem::take(&mut table.unpruned);
         let mut shown = Vec::new();
         for (key, object) in Arc::clone(table.objects()).iter() {
             let written = earlier.get(key).filter(|it| it.version() == object.version()).unwrap_or(object);
-            let mut value = parse(written.json().as_bytes()).unwrap_or_default();
-            let mut unknown = Vec::new();
-            prune(&mut value, table.shape.schema(), "", false, &mut unknown);
-            let text = if unknown.is_empty() {
-                written.json().to_owned()
-            } else {
+            // Only `Server::put` stores a field that is undeclared already, and its object stays as it was given.
+            let text = pruned(written, &table.shape).filter(|_| pruned(object, old_shape).is_none());
+            if text.is_some() {
                 table.unpruned.insert(key.clone(), Arc::clone(written));
-                value.to_string()
-            };
-            let draft = Draft::read(&text).expect("stored objects are JSON");
+            }
+            let draft = Draft::read(text.as_deref().unwrap_or(written.json())).expect("stored objects are JSON");
             shown.push(Arc::new(draft.finish(&table.shape, object.version())));
         }
         table.load(shown);
@@ -174,4 +172,12 @@ impl Server {
             self.end_watch(id, WatchEnd::Clean);
         }
     }
+}
+
+/// The JSON of `object` without the fields that `shape` does not declare, or `None` if it has no such field.
+fn pruned(object: &StoredObject, shape: &Shape) -> Option<String> {
+    let mut value = parse(object.json().as_bytes()).ok()?;
+    let mut unknown = Vec::new();
+    prune(&mut value, shape.schema(), "", false, &mut unknown);
+    (!unknown.is_empty()).then(|| value.to_string())
 }

@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 
 const CRDS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 const THINGS: &str = "/apis/a.b/v1/namespaces/n/things";
+const THING: Resource = Resource::namespaced("a.b", "v1", "things", "Thing");
 
 /// A server with a CRD whose spec and status both have these properties.
 fn serving(properties: Value, subresources: Value) -> World {
@@ -65,8 +66,7 @@ fn null_in_an_apply_needs_a_nullable_field_or_a_default() {
     assert_eq!(create(world, json!({"text": null})).json()["spec"], json!({"defaulted": "d"}));
 
     // A null that `put` has stored is not the fault of a later apply.
-    let things = Resource::namespaced("a.b", "v1", "things", "Thing");
-    world.server.put(&things, &thing("a", "spec", json!({"text": null}))).unwrap();
+    world.server.put(&THING, &thing("a", "spec", json!({"text": null}))).unwrap();
     assert_eq!(apply(world, "spec", json!({"nullable": "n"})).status, 200);
 }
 
@@ -97,6 +97,19 @@ fn field_that_leaves_the_crd_is_hidden_and_then_dropped_by_a_write() {
 }
 
 #[test]
+fn unknown_field_from_put_survives_a_change_of_the_crd() {
+    let world = &mut serving(json!({"kept": {"type": "string"}}), json!({}));
+    let spec = json!({"kept": "k", "unknown": "u"});
+    world.server.put(&THING, &thing("a", "spec", spec.clone())).unwrap();
+    let properties = json!({"kept": {"type": "string"}, "new": {"type": "string"}});
+    let versions = [version("v1", true, json!({"type": "object", "properties": properties}))];
+    for patch in [json!({"spec": {"names": {"shortNames": ["th"]}}}), json!({"spec": {"versions": versions}})] {
+        assert_eq!(world.send("PATCH", &format!("{CRDS}/things.a.b"), &patch.to_string()).status, 200);
+        assert_eq!(world.get(&format!("{THINGS}/a")).json()["spec"], spec, "{patch}");
+    }
+}
+
+#[test]
 fn scale_paths_must_have_counts_and_a_string() {
     let properties = json!({
         "replicas": {"type": "integer", "nullable": true},
@@ -119,6 +132,28 @@ fn scale_paths_must_have_counts_and_a_string() {
         }
     }
     assert_eq!(world.get(&format!("{THINGS}/a/scale")).json()["status"], json!({"replicas": 0, "selector": "a=b"}));
+}
+
+/// A server whose Things have a scale, with 3 replicas by default. `put` has stored the Thing `a` with this spec.
+fn scalable(spec: Value) -> World {
+    let scale = json!({"specReplicasPath": ".spec.replicas", "statusReplicasPath": ".status.replicas"});
+    let mut world = serving(json!({"replicas": {"type": "integer", "default": 3}}), json!({"scale": scale}));
+    world.server.put(&THING, &thing("a", "spec", spec)).unwrap();
+    world
+}
+
+#[test]
+fn scale_path_that_is_unchanged_does_not_block_a_write() {
+    let world = &mut scalable(json!({"replicas": -1}));
+    let path = format!("{THINGS}/a");
+    assert_eq!(world.send("PATCH", &path, r#"{"metadata": {"finalizers": ["a.b/c"]}}"#).status, 200);
+    assert_invalid(&world.send("PATCH", &path, r#"{"spec": {"replicas": -2}}"#), ".spec.replicas");
+}
+
+#[test]
+fn scale_shows_the_default_of_a_missing_count() {
+    let world = &mut scalable(json!({}));
+    assert_eq!(world.get(&format!("{THINGS}/a/scale")).json()["spec"], json!({"replicas": 3}));
 }
 
 #[test]

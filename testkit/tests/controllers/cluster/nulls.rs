@@ -9,15 +9,7 @@ const PARTS: Resource = Resource::namespaced("a.io", "v1", "parts", "Part");
 
 /// Runs inside another test, which shares its real server.
 pub(super) fn check(cluster: &Cluster) {
-    let inner = json!({"type": "object", "properties": {"text": {"type": "string"}}});
-    let fields = json!({"type": "object", "properties": {
-        "text": {"type": "string"}, "inner": inner, "list": {"type": "array", "items": inner},
-    }});
-    let mut crd = super::admission::definition(json!({"spec": fields, "status": fields}));
-    crd["metadata"]["name"] = "parts.a.io".into();
-    crd["spec"]["names"] = json!({"plural": "parts", "kind": "Part"});
-    crd["spec"]["versions"][0]["subresources"] = json!({"status": {}});
-    cluster.apply(&crd.to_string()).unwrap();
+    cluster.apply(&definition()).unwrap();
 
     let factory: Factory = cluster.factory().unwrap();
     let parts = factory.informer_of::<DynamicObject>(PARTS);
@@ -45,6 +37,26 @@ pub(super) fn check(cluster: &Cluster) {
     }
     let with_nulls = problems(json!({"inner": {}}));
     assert!(with_nulls.len() == 1 && with_nulls[0].contains(r#"must be of type string: "null""#), "{with_nulls:?}");
+}
+
+#[test]
+fn empty_key_of_a_fixture_is_dropped_on_the_simulator() {
+    let cluster = Cluster::simulated().unwrap();
+    cluster.apply(&definition()).unwrap();
+    cluster.apply("apiVersion: a.io/v1\nkind: Part\nmetadata: {name: a}\nspec:\n  text: t\n  list:\n").unwrap();
+    assert_eq!(cluster.get("parts", "a").unwrap().unwrap()["spec"], json!({"text": "t"}));
+}
+
+fn definition() -> String {
+    let inner = json!({"type": "object", "properties": {"text": {"type": "string"}}});
+    let fields = json!({"type": "object", "properties": {
+        "text": {"type": "string"}, "inner": inner, "list": {"type": "array", "items": inner},
+    }});
+    let mut crd = super::admission::definition(json!({"spec": fields, "status": fields}));
+    crd["metadata"]["name"] = "parts.a.io".into();
+    crd["spec"]["names"] = json!({"plural": "parts", "kind": "Part"});
+    crd["spec"]["versions"][0]["subresources"] = json!({"status": {}});
+    crd.to_string()
 }
 
 fn part(name: &str, spec: Value) -> Value {

@@ -34,6 +34,11 @@ pub fn take_warnings(server: &mut Server) -> Vec<String> {
     server.take_call_warnings()
 }
 
+/// True if a fault rule can still affect a request.
+pub fn has_active_faults(server: &Server) -> bool {
+    server.has_active_faults()
+}
+
 /// The reads, conditional writes and warnings of the server's clients.
 pub fn client_log(server: &mut Server) -> &mut ClientLog {
     server.client_log()

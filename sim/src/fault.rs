@@ -184,6 +184,11 @@ impl Rules {
         self.pending().saturating_add(unused.count() as u64)
     }
 
+    /// True if a rule can still affect a request.
+    pub fn is_active(&self) -> bool {
+        self.0.iter().any(|fault| fault.remaining != Some(0))
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }

@@ -11,7 +11,7 @@ use informer_core::__private::number::parse_value;
 use informer_core::{Escaped, Resource};
 use informer_runtime::Config;
 use informer_runtime::testing::AnyFactory;
-use informer_sim::__private::{ClientWarning, client_log, enable_namespace_lifecycle};
+use informer_sim::__private::{ClientWarning, client_log, enable_namespace_lifecycle, has_active_faults};
 use informer_sim::{Fault, Served, Server, StoredObject};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -316,6 +316,13 @@ impl Cluster {
         }
     }
 
+    pub(crate) fn has_active_faults(&self) -> bool {
+        match &self.backend {
+            Backend::Simulated(_) => self.server(|server| has_active_faults(server)),
+            Backend::Real(real) => real.rules().is_active(),
+        }
+    }
+
     /// Removes all fault rules.
     pub fn clear_faults(&self) {
         match &self.backend {
@@ -328,10 +335,10 @@ impl Cluster {
     /// first, a namespace need not exist, and a `status` is applied too. It returns when new CRDs are served.
     /// On the simulator, a missing Namespace is created only after [`enable_namespace_lifecycle`](Self::enable_namespace_lifecycle).
     ///
-    /// The text may have 64 MiB and 128 levels of nesting.
+    /// The text may have 64 MiB and 128 levels of nesting. One object may have 3 MiB on the simulator, and about 1.5 MiB in etcd.
     ///
-    /// YAML is read as kubectl reads it: `0400` is 256, and `no` and `y` are booleans. One object may have 3 MiB on the simulator,
-    /// and about 1.5 MiB in etcd.
+    /// YAML is read as kubectl reads it: `0400` is 256, `no` and `y` are booleans, and an empty key is null. If a CRD does not
+    /// allow that null, the simulator drops it and a real server rejects it.
     ///
     /// # Errors
     ///

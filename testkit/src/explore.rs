@@ -62,15 +62,16 @@ use std::time::Duration;
 ///
 /// # Checks without faults
 ///
-/// These run after each step, where step 0 is the start. Any finding but a warning ends the exploration.
+/// These run after each step, where step 0 is the start. Any finding but a warning or a status loop ends the exploration.
 ///
 /// | Id | What must hold | Typical bug |
 /// |---|---|---|
-/// | `clean` | Nothing panics, the writes end (`max_writes`) without being slowed down as a status loop, and no key fails after the last step or until it is deleted. `.expect_failure("default/invalid")` allows keys. | a status write that triggers itself |
+/// | `clean` | Nothing panics, the writes end (`max_writes`), and no key fails after the last step or until it is deleted. `.expect_failure("default/invalid")` allows keys. | a write that triggers itself |
 /// | `restart/STEP` | A restart or one more reconcile changes nothing. A requeue of up to 200 s counts as polling; a longer one does not hide a missed change. | an untracked read, a missing `owns`, a time in a child, two parents that write one object |
 /// | `repeat/STEP` | The runs agree on which objects exist, on deletes, and on the order of a child's lists. | a list from a `HashMap` |
-/// | `history/STEP` | The state is the one that the test's objects and edits give when created afresh, and that causes no panic. No child is deleted because a named input is late, and the last deletion ends. | no `prune_children`, a condition that is never cleared |
+/// | `history/STEP` | The state is the one that the test's objects and edits give when created afresh. No child is deleted because a named input is late, and the last deletion ends. | no `prune_children`, a condition that is never cleared |
 /// | `warning/STEP` | The server sends no warning. | a status field that the CRD prunes |
+/// | `status-loop/STEP` | No status keeps running its reconciler, unless a part of it is [ignored](Self::ignore). | the current time in a status |
 ///
 /// A difference from the fresh state is a finding if the value was right for earlier inputs and stayed, or was lost. It is intended
 /// for:
@@ -82,8 +83,7 @@ use std::time::Duration;
 ///   has begun to poll, it has a field like `paused`, or its spec gives no child afresh;
 /// - whatever waits for a workload to become ready, except `Ready`, `Available` and `status.ready`.
 ///
-/// A panic of the fresh run is only listed in `report.masked` if the workload may have state outside the cluster: it has
-/// `before_each_run`, or a step that writes nothing.
+/// A panic of the fresh run is only listed in `report.masked`, because that run may have a state that cannot exist.
 ///
 /// # Faults
 ///
@@ -236,7 +236,7 @@ impl<F: AnyFactory> Explorer<F> {
         self
     }
 
-    /// Runs the checks that need no fault and, if they find nothing but warnings, tries every fault.
+    /// Runs the checks that need no fault and, if they find nothing but warnings and status loops, tries every fault.
     ///
     /// # Errors
     ///

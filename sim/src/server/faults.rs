@@ -41,6 +41,10 @@ impl Server {
         self.faults.outstanding()
     }
 
+    pub(crate) fn has_active_faults(&self) -> bool {
+        self.faults.is_active()
+    }
+
     /// Removes all fault rules.
     pub fn clear_faults(&mut self) {
         self.faults = Rules::default();

@@ -16,9 +16,17 @@ use crate::panics::Panic;
 use crate::script::{Change, MAX_CHANGES};
 use informer_core::controller::Verdict;
 use informer_runtime::__private::last_reconciles;
+use informer_runtime::factory::FactoryCore;
 use informer_runtime::testing::AnyFactory;
+use std::collections::BTreeSet;
+use std::time::{Duration, Instant};
 
 const FAILURE_CAUSE: &str = "the controller had missed a change, or relies on what it keeps in memory";
+
+/// How long a key may fail after the restart, as while the program connects to something. A wait skips the backoff.
+const STARTUP_TIME: Duration = Duration::from_secs(2);
+
+const BETWEEN_RETRIES: Duration = Duration::from_millis(200);
 
 impl Cluster {
     /// Runs the checks of the [`Explorer`](crate::Explorer) that need no fault. Call it at the end of a test.
@@ -29,12 +37,12 @@ impl Cluster {
     /// as for [`Explorer::new`](crate::Explorer::new). The report has a finding if:
     ///
     /// - the controller has panicked since the test's last wait, or panics after the restart;
-    /// - a key fails after the restart. If any key was failing before it, or a fault is [pending](Self::pending_faults), the
-    ///   test may have caused that, and the key is only listed in [`Report::masked`];
-    /// - a status keeps running its reconciler, as one with the current time does;
+    /// - a key still fails 2 s after the restart;
     /// - a restart changes an object, because the controller had missed a change or does not derive it from its inputs;
     /// - the state differs from the one that the same inputs give afresh, as when a child is never pruned;
     /// - the server has sent a warning to a client, as for a field that the CRD prunes.
+    ///
+    /// Panics and failures are only [masked](Report::masked) if a key fails before the restart or a fault rule is active.
     ///
     /// The restarts and warnings are those of this cluster, simulated or real. For the rest, the test's calls of
     /// [`apply`](Self::apply), [`patch`](Self::patch) and [`delete`](Self::delete) are repeated on new simulators, with each
@@ -52,24 +60,26 @@ impl Cluster {
         start: impl Fn(&F) -> Result<R, BoxError> + 'static,
     ) -> Result<Report, Error> {
         let before = self.wait_idle(factory)?;
-        let may_fail = !before.failing.is_empty() || self.pending_faults() > 0;
+        let may_fail = !before.failing.is_empty() || self.has_active_faults();
         replica::stop(factory.core(), self.timeout)?;
         let mut workload = Workload::new(Box::new(move |factory, timeout| Replica::plain(factory, &start, timeout)));
         workload.timeout = self.timeout;
         workload.max_writes = self.max_writes;
 
-        let (repetition, after) = self.restart_in_place(&workload)?;
+        let (repetition, after) =
+            self.restart_in_place(&workload, if may_fail { Duration::ZERO } else { STARTUP_TIME })?;
         let mut report = self.repeat_on_simulators(workload)?;
         let mut found = Vec::new();
         found.extend(before.panics.iter().map(|panic| ("clean", panic_difference(panic))));
         found.extend(after.panics.iter().map(|panic| ("restart", panic_difference(panic))));
         for failing in &after.failing {
             let how = format!("its reconcile fails after a restart: {}", failing.message);
-            if may_fail {
-                report.masked.push(format!("{}: {how}", object_id(failing)));
-            } else {
-                found.push(("restart", Difference::new(&object_id(failing), how).because(FAILURE_CAUSE)));
-            }
+            found.push(("restart", Difference::new(&object_id(failing), how).because(FAILURE_CAUSE)));
+        }
+        if may_fail {
+            // Each retry repeats its panic.
+            let lines: BTreeSet<_> = found.drain(..).map(|(_, it)| format!("{}: {}", it.field_ref.0, it.how)).collect();
+            report.masked.extend(lines);
         }
         found.extend(repetition.judge(|_| false).map(|difference| ("restart", difference)));
         found.extend(self.take_warnings().iter().map(|warning| ("warning", warnings::difference(warning))));
@@ -80,12 +90,16 @@ impl Cluster {
     }
 
     /// Also returns the panics of all restarts, and the keys that fail after the last one.
-    fn restart_in_place<F: AnyFactory>(&self, workload: &Workload<F>) -> Result<(Repetition, Idle), Error> {
+    fn restart_in_place<F: AnyFactory>(
+        &self,
+        workload: &Workload<F>,
+        startup_time: Duration,
+    ) -> Result<(Repetition, Idle), Error> {
         let mut is_periodic = false;
         let mut after = Idle::default();
         let snapshots = restart::observe(self.snapshot()?, 1, || {
             let replica = (workload.start)(self.factory()?, self.timeout)?;
-            let idle = self.wait(replica.core(), || false);
+            let idle = self.wait_for_recovery(replica.core(), startup_time);
             is_periodic |=
                 last_reconciles(replica.core()).iter().any(|it| matches!(it.verdict, Verdict::RequeueAfter(_)));
             let late_panics = replica.stop()?;
@@ -95,6 +109,19 @@ impl Cluster {
             self.snapshot()
         })?;
         Ok((Repetition { trigger: "a restart", snapshots, suspect: None, is_periodic }, after))
+    }
+
+    /// Waits until idle, and again while a key fails, for up to `timeout`. Returns the panics of all those waits.
+    fn wait_for_recovery(&self, factory: &FactoryCore, timeout: Duration) -> Result<Idle, Error> {
+        let mut idle = self.wait(factory, || false)?;
+        let since = Instant::now();
+        while !idle.failing.is_empty() && since.elapsed() < timeout {
+            std::thread::sleep(BETWEEN_RETRIES);
+            let next = self.wait(factory, || false)?;
+            idle.failing = next.failing;
+            idle.panics.extend(next.panics);
+        }
+        Ok(idle)
     }
 
     fn repeat_on_simulators<F: AnyFactory>(&self, mut workload: Workload<F>) -> Result<Report, Error> {
@@ -112,10 +139,10 @@ impl Cluster {
             let name = changes.iter().map(Change::to_string).collect::<Vec<_>>().join(", ");
             workload.steps.push((name, as_step(changes)));
         }
-        // Failures, panics and warnings count only on the test's own cluster, since the simulators lack its other setup.
+        // The simulators lack the test's other setup, so their failures, panics, warnings and status loops do not count.
         let rules = Rules {
             expected_failures: vec![String::new()],
-            skipped: vec!["warning/".into()],
+            skipped: vec!["warning/".into(), "status-loop/".into()],
             restarts_thoroughly: true,
             ..Rules::default()
         };

@@ -11,6 +11,7 @@ use super::fresh::FreshRun;
 use super::history::Outcome;
 use super::intent::Point;
 use super::order;
+use super::rules::panic_object_id;
 use super::run::Workload;
 use super::view::{View, condition_type};
 use crate::error::Error;
@@ -84,7 +85,7 @@ impl<F: AnyFactory> Check<'_, F> {
         }
         let mut run = FreshRun::start(self.workload, &seen.inputs, SEEDS[0])?;
         let fresh = run.outcome();
-        self.check_panics(step, &fresh);
+        self.mask_panic(step, &fresh);
         let mut view = self.view(&fresh);
         if let Some(restated) = run.restate_conditions()? {
             view.keep_conditions_of(&View::new(&restated, |_| false));
@@ -113,17 +114,12 @@ impl<F: AnyFactory> Check<'_, F> {
         Ok(dependence)
     }
 
-    /// A failure of the fresh run is tolerated, but a panic is not.
-    fn check_panics(&mut self, step: usize, fresh: &Outcome) {
-        let Some(panic) = self.baseline.rules.panic(fresh) else { return };
-        let how = format!("when the same inputs are created afresh, {}", panic.how);
-        // A fake of an external system may panic because no step has prepared it.
-        let acts_outside = self.baseline.runs[0][1..].iter().any(|it| it.written_by_test.is_empty());
-        if acts_outside || !self.workload.resets.is_empty() {
-            self.result.masked.insert(format!("{}: {how}", panic.field_ref.0));
-        } else {
-            self.result.leftovers.push((step, Difference { how, ..panic }));
-        }
+    /// A panic proves no bug, because the fresh run may have a state that cannot exist, such as a fake that no step has prepared.
+    fn mask_panic(&mut self, step: usize, fresh: &Outcome) {
+        let Some(panic) = fresh.panics.first() else { return };
+        let name = &self.workload.steps[step].0;
+        let how = format!("the run that creates the inputs after {name:?} afresh has panicked ({panic})");
+        self.result.masked.insert(format!("{}: {how}", panic_object_id(panic)));
     }
 
     fn view(&self, outcome: &Outcome) -> View {

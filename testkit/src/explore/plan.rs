@@ -20,7 +20,7 @@ pub(super) const KINDS: [&str; 12] = [
 ];
 
 /// The first part of the id of each check that needs no fault. The second is the step.
-pub(super) const CHECKS: [&str; 4] = ["restart", "repeat", "history", "warning"];
+pub(super) const CHECKS: [&str; 5] = ["restart", "repeat", "history", "warning", "status-loop"];
 
 /// A fault during the steps `first..=last`. Step 0 is the start of the controller.
 #[derive(Clone, Debug)]

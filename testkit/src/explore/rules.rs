@@ -22,7 +22,17 @@ pub(super) struct Rules {
 
 impl Rules {
     pub(super) fn ignores(&self, object_id: &str, path: &str) -> bool {
-        self.ignored.iter().any(|(object, field)| object_id.starts_with(object) && path.starts_with(field))
+        // An item of a list has a value of its own, `{}`, only while it lacks its fields.
+        let is_empty_item = |field: &str| path.ends_with(']') && field.starts_with(path);
+        self.ignored_fields(object_id).any(|field| path.starts_with(field) || is_empty_item(field))
+    }
+
+    pub(super) fn ignores_any_status_field(&self, object_id: &str) -> bool {
+        self.ignored_fields(object_id).any(|field| field.starts_with("status.") || "status".starts_with(field))
+    }
+
+    fn ignored_fields(&self, object_id: &str) -> impl Iterator<Item = &str> {
+        self.ignored.iter().filter(move |(object, _)| object_id.starts_with(object)).map(|(_, field)| field.as_str())
     }
 
     pub(super) fn skips(&self, id: &str) -> bool {
@@ -30,14 +40,8 @@ impl Rules {
     }
 
     fn expects(&self, resource: &str, key: &str) -> bool {
-        let names = [key, key.strip_prefix("default/").unwrap_or(key)];
-        let object_id = format!("{resource} {key}");
-        let plural = resource.split('.').next().unwrap_or_default();
-        self.expected_failures.iter().any(|prefix| {
-            // The name `web` does not stand for all `websites`.
-            let has_resource = prefix.starts_with(plural) && object_id.starts_with(prefix);
-            has_resource || names.iter().any(|name| name.starts_with(prefix))
-        })
+        let names = [key, key.strip_prefix("default/").unwrap_or(key), &format!("{resource} {key}")];
+        self.expected_failures.iter().any(|prefix| names.iter().any(|name| name.starts_with(prefix)))
     }
 
     fn expects_failure(&self, failing: &FailingKey) -> bool {

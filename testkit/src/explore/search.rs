@@ -106,10 +106,8 @@ impl<'a, F: AnyFactory> Search<'a, F> {
             // Between steps, a key may fail while it waits for something.
             let may_fail = part.last + 1 < self.workload.steps.len();
             let failure = rules.panic(&outcome).or_else(|| rules.failure(&outcome, |_| may_fail, outcomes.last()));
-            let status_loop = status_loop(&outcome);
             outcomes.push(outcome);
-            let failure = failure.map(|failure| self.with_first_failure(failure, &outcomes));
-            failure.or(status_loop).map_or(Verdict::Same, Verdict::Differs)
+            failure.map_or(Verdict::Same, |failure| Verdict::Differs(self.with_first_failure(failure, &outcomes)))
         })?;
         self.report_warnings(&outcomes);
         self.is_baseline_wrong |= !played.findings.is_empty();
@@ -121,6 +119,7 @@ impl<'a, F: AnyFactory> Search<'a, F> {
             let fix = "add a step or a manifest with an object that the controller watches, and check its namespace and predicates";
             return Err(Error::setup("nothing was reconciled in a run without faults", fix));
         }
+        self.report_status_loops(&outcomes);
         self.baseline.subject = run.subject;
         self.baseline.add(outcomes);
         Ok(())
@@ -199,6 +198,22 @@ impl<'a, F: AnyFactory> Search<'a, F> {
         for (step, outcome) in run.iter().enumerate() {
             for difference in outcome.warnings.iter().map(warnings::difference) {
                 self.add_step_finding("warning", step, difference, outcome.lines.clone());
+            }
+        }
+    }
+
+    /// The library slows such a loop down. It does not reach `max_writes`, because the wait takes it for a periodic requeue.
+    fn report_status_loops(&mut self, run: &[Outcome]) {
+        let how = "each reconcile changes its status, and that change causes the next one";
+        let cause = "a status write triggers itself; keep the current time out of the status";
+        for (step, outcome) in run.iter().enumerate() {
+            for object_id in &outcome.throttled {
+                let difference = Difference::new(object_id, how).because(cause);
+                let is_reported = !self.baseline.rules.ignores_any_status_field(object_id)
+                    && self.add_step_finding("status-loop", step, difference, outcome.lines.clone());
+                if !is_reported {
+                    self.masked.insert(format!("{object_id}: {how}"));
+                }
             }
         }
     }
@@ -293,13 +308,6 @@ impl<'a, F: AnyFactory> Search<'a, F> {
         })?;
         Ok((played, evidence))
     }
-}
-
-/// A loop that the library slows down. It does not reach `max_writes`, because the wait takes it for a periodic requeue.
-fn status_loop(outcome: &Outcome) -> Option<Difference> {
-    let how = "each reconcile changes its status, and that change causes the next one";
-    let cause = "a status write triggers itself; keep the current time out of the status";
-    Some(Difference::new(outcome.throttled.first()?, how).because(cause))
 }
 
 /// What a finding is based on, if that is a comparison.

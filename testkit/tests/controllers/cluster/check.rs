@@ -7,6 +7,7 @@ use k8s_openapi::api::core::v1::{ConfigMap, Secret};
 use serde_json::json;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Instant;
 
 on_both_servers!(check_finds_a_random_child_and_a_warning);
 
@@ -22,7 +23,7 @@ enum Bug {
 fn start(factory: &Factory, bugs: &'static [Bug]) -> RunningController {
     let maps = factory.informer_with(InformerSpec::<ConfigMap>::new().namespace("default"));
     let secrets = factory.informer_with(InformerSpec::<Secret>::new().namespace("default"));
-    let process = format!("{:?}", std::time::Instant::now());
+    let process = format!("{:?}", Instant::now());
     let controller = Controller::new(maps.clone()).field_manager("test").manages(&secrets).reads(&maps);
     controller.start(move |key, cx| {
         let Some(parent) = cx.get(&key).filter(|_| key.name() == "parent") else { return Ok(Outcome::done()) };
@@ -125,6 +126,22 @@ fn check_finds_a_key_that_fails_after_the_restart() {
 }
 
 #[test]
+fn check_lets_a_key_retry_while_the_restarted_controller_connects() {
+    let start = |factory: &Factory, connect_time: Duration| {
+        let since = Instant::now();
+        Controller::new(factory.informer::<ConfigMap>()).start(move |_, _| match since.elapsed() < connect_time {
+            true => Err("not connected".into()),
+            false => Ok(Outcome::done()),
+        })
+    };
+    let cluster = Cluster::simulated().unwrap();
+    let factory: Factory = cluster.factory().unwrap();
+    start(&factory, Duration::ZERO);
+    cluster.apply(super::MAP).unwrap();
+    cluster.check(&factory, move |factory| Ok(start(factory, Duration::from_millis(200)))).unwrap().assert_clean();
+}
+
+#[test]
 fn check_finds_a_panic_before_and_after_the_restart() {
     let has_panicked = AtomicBool::new(false);
     let panics_once: Arc<Reconcile> = Arc::new(move |_, _| {
@@ -154,4 +171,36 @@ fn check_tolerates_the_failures_that_the_test_may_have_caused() {
         report.assert_clean();
         assert!(report.masked.iter().any(|line| line.contains("default/a: its reconcile fails after")), "{report}");
     }
+}
+
+#[test]
+fn check_tolerates_a_failure_or_panic_under_an_always_fault_that_has_fired() {
+    let unwraps: Arc<Reconcile> = Arc::new(|cx, is_known| {
+        assert!(ensure_secret(cx, is_known).is_ok(), "no luck");
+        Ok(())
+    });
+    let fails: Arc<Reconcile> = Arc::new(ensure_secret);
+    for (reconcile, line) in [(unwraps, "a reconcile panicked"), (fails, "its reconcile fails")] {
+        let report = check_with(reconcile, |cluster, factory| {
+            cluster.wait_idle(factory).unwrap();
+            cluster.inject(Fault::fail(403).resource("secrets").always());
+            assert!(factory.client().api::<Secret>().get(&Key::new("default", "a")).is_err());
+            assert_eq!(cluster.pending_faults(), 0);
+        });
+        report.assert_clean();
+        assert!(report.masked.iter().any(|it| it.contains(&format!("default/a: {line}"))), "{report}");
+    }
+}
+
+#[test]
+fn check_tolerates_the_panics_of_a_key_that_failed_before() {
+    let report = check_with(Arc::new(|_, _| panic!("no luck")), |cluster, factory| {
+        assert_eq!(cluster.wait_idle(factory).unwrap().problems.len(), 1);
+    });
+    report.assert_clean();
+    assert_eq!(
+        report.masked.iter().filter(|it| it.ends_with("a: a reconcile panicked: no luck")).count(),
+        1,
+        "{report}"
+    );
 }

@@ -152,30 +152,19 @@ fn exploration_on_a_real_server_is_an_error() {
 }
 
 #[test]
-fn expect_failure_does_not_match_a_part_of_the_plural() {
+fn expect_failure_matches_the_start_of_a_resource() {
     let explorer = || explorer(MAPS, |_| Err("no luck".into()));
-    found(&explorer().expect_failure("site").run().unwrap(), "clean", SITE, "no luck");
-    passes_fault(explorer().expect_failure("sites"), "restart/0");
+    passes_fault(explorer().expect_failure("site"), "restart/0");
+    found(&explorer().expect_failure("widget").run().unwrap(), "clean", SITE, "no luck");
 }
 
 #[test]
-fn a_panic_when_the_inputs_are_created_afresh_is_a_finding() {
-    let explorer = |panics: bool| {
-        let explorer = explorer(MAPS, move |site| match site.image() == "v2" && site.json["status"].is_null() {
-            true if panics => panic!("no status"),
-            true => Err("no status".into()),
-            false => site.set_status(json!({"seen": true})),
-        });
-        explorer.step("upgrade", image("v2"))
-    };
-    found(&explorer(true).replay("restart/0").unwrap(), "history/2", SITE, "panicked: no status");
-    passes_fault(explorer(true).expect_failure("a"), "restart/0");
-    passes_fault(explorer(false), "restart/0");
-
-    // A fake outside the cluster may panic because the steps have not prepared it.
-    for explorer in [explorer(true).before_each_run(|| {}), explorer(true).step("outside", |_| Ok(()))] {
-        let report = explorer.replay("restart/0").unwrap();
-        report.assert_clean();
-        assert_masked(&report, "panicked: no status");
-    }
+fn a_panic_when_the_inputs_are_created_afresh_is_masked() {
+    let explorer = explorer(MAPS, |site| {
+        assert!(site.image() == "v1" || !site.json["status"].is_null(), "no status");
+        site.set_status(json!({"seen": true}))
+    });
+    let report = explorer.step("upgrade", image("v2")).replay("restart/0").unwrap();
+    assert_eq!((report.findings.len(), report.runs), (0, 1), "{report}");
+    assert_masked(&report, r#"after "upgrade" afresh has panicked (a reconcile panicked: no status)"#);
 }

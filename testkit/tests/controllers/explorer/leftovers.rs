@@ -283,3 +283,18 @@ fn a_leftover_empty_item_of_a_list_is_found() {
     found(&report, "history/2", "networkpolicies.networking.k8s.io default/a", "spec.ingress[0] is {}");
     passes_fault(explorer(json!({"ingress": []})), "restart/0");
 }
+
+#[test]
+fn an_item_that_is_empty_without_its_ignored_field_is_ignored() {
+    let reconcile = |site: &Site| {
+        let created = site.ensure(MAPS, "a", json!({}));
+        if site.live(SITES, "a")?.is_some_and(|it| it["status"].is_null()) {
+            site.set_status(json!({"shards": [if created.is_ok() { json!({}) } else { json!({"retries": 1}) }]}))?;
+        }
+        created.map(drop)
+    };
+    let explorer = |field: &str| explorer(MAPS, reconcile).ignore("sites", field);
+    passes_fault(explorer("status.shards[0].retries"), "rejected/1/1");
+    let report = explorer("status.shards[1].retries").replay("rejected/1/1").unwrap();
+    found(&report, "rejected/1/1", "sites.example.com default/a", "status.shards[0]");
+}

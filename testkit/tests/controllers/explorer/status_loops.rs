@@ -1,12 +1,14 @@
 //! A status that runs its own reconciler again, through the library's status calls, which slow such a loop down.
 
-use super::declared::{Declared, SITE, declared, spec};
+use super::declared::{Declared, SITE, declared, spec, start_declared};
 use super::*;
 use informer_blocking::Notification;
 use std::time::SystemTime;
 
 /// More than the library lets follow each other at once, if each may only have written the time.
 const PHASES: u64 = 25;
+
+const LOOP: &str = "each reconcile changes its status";
 
 fn write_time(it: &Declared) -> Result<Outcome> {
     let now = SystemTime::UNIX_EPOCH.elapsed().unwrap().as_micros() as u64;
@@ -40,9 +42,35 @@ fn ignoring_updates(is_ignored: fn(&Value) -> bool, reconcile: fn(&Declared) -> 
 
 #[test]
 fn current_time_in_a_status_is_a_finding_if_it_triggers_the_reconciler() {
-    let report = declared(write_time).step("create", spec(json!({}))).replay("restart/0").unwrap();
-    found(&report, "clean", SITE, "each reconcile changes its status");
+    let report =
+        declared(write_time).step("create", spec(json!({}))).ignore("sites", "spec.image").replay("restart/0").unwrap();
+    found(&report, "status-loop/1", SITE, LOOP);
+    assert_eq!(report.runs, 1, "{report}");
     passes_fault(ignoring_updates(|_| true, write_time), "restart/0");
+}
+
+#[test]
+fn status_loop_can_be_ignored_or_skipped() {
+    let poller = || declared(write_time).step("create", spec(json!({})));
+    for explorer in
+        [poller().ignore("sites", "status.lastChecked"), poller().ignore("sites", ""), poller().skip("status-loop")]
+    {
+        let report = explorer.replay("restart/0").unwrap();
+        report.assert_clean();
+        assert_masked(&report, LOOP);
+    }
+}
+
+#[test]
+fn status_loop_is_masked_by_cluster_check() {
+    let cluster = Cluster::simulated().unwrap();
+    cluster.apply(CRD).unwrap();
+    let factory: Factory = cluster.factory().unwrap();
+    start_declared(&factory, write_time);
+    spec(json!({}))(&cluster).unwrap();
+    let report = cluster.check(&factory, |factory| Ok(start_declared(factory, write_time))).unwrap();
+    report.assert_clean();
+    assert_masked(&report, LOOP);
 }
 
 #[test]

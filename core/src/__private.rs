@@ -58,7 +58,7 @@ pub mod controller {
 
 /// Decoding of objects.
 pub mod decode {
-    pub use crate::decode::codec::{decode_as_parents, filter_mut, is_saved_in_part};
+    pub use crate::decode::codec::{decode_as_parents, filter_mut, is_saved_in_part, value_bytes};
     pub use crate::decode::filter::{Encoded, Filter};
     pub use crate::decode::job::fresh_objects;
     pub use crate::decode::parent::{

@@ -1,5 +1,8 @@
 //! The threads that decode a heavy cache's list also decode its updates, so that no thread's heap is left empty.
 
+use informer_core::__private::decode::value_bytes;
+use informer_core::decode::Codec;
+use informer_core::object::Foreign;
 use informer_testkit::Cluster;
 use informer_tokio::prelude::*;
 use informer_tokio::{FactoryOptions, Lister};
@@ -90,6 +93,12 @@ fn updates_of_a_heavy_cache_reach_each_decode_thread_on_tokio() {
     let (of_small, of_large) = on_tokio(1000);
     assert_eq!(of_small, [None].into());
     assert_eq!(of_large.iter().flatten().count(), 2, "{of_large:?}");
+}
+
+#[test]
+fn wrapper_around_an_arc_has_the_size_of_its_contents() {
+    assert_eq!(value_bytes(&Codec::<Foreign<Large>>::new(CONFIG_MAPS)), size_of::<Large>());
+    assert_eq!(value_bytes(&Codec::<Large>::new(CONFIG_MAPS).map(|large| Ok(large.round))), size_of::<usize>());
 }
 
 #[test]

@@ -41,6 +41,8 @@ struct Options {
     projection: Option<Projection>,
     /// `Object::is_saved_in_part` of the decoded type, and false after a transform.
     saved_in_part: bool,
+    /// See [`value_bytes`].
+    value_bytes: usize,
     keep_managed_fields: bool,
     /// Present if the objects are the parents of a `Reconciler`.
     parent_probe: Option<Probe>,
@@ -71,6 +73,7 @@ impl<T: Object> Codec<T> {
             metadata_only: T::is_metadata_only(),
             projection: T::PROJECTION,
             saved_in_part: T::is_saved_in_part(),
+            value_bytes: T::VALUE_BYTES,
             keep_managed_fields: true,
             parent_probe: None,
             misfits: Misfits::Reject,
@@ -105,7 +108,7 @@ impl<T: 'static> Codec<T> {
             same: |_, _| false,
             filter: self.filter,
             // A transform's saved result can hold what the server does not, so it must not be decoded again.
-            options: Options { saved_in_part: false, ..self.options },
+            options: Options { saved_in_part: false, value_bytes: size_of::<U>(), ..self.options },
         }
     }
 }
@@ -190,6 +193,11 @@ pub fn projection_of<T>(codec: &Codec<T>) -> Option<Projection> {
 /// True if `codec` has no transform, and its values can have fields that saved state lacks.
 pub fn is_saved_in_part<T>(codec: &Codec<T>) -> bool {
     codec.options.saved_in_part
+}
+
+/// The size of the struct that `codec` builds, which hints at how much memory an object takes.
+pub fn value_bytes<T>(codec: &Codec<T>) -> usize {
+    codec.options.value_bytes
 }
 
 /// The filter that a decode job applies before it builds an object with `codec`.

@@ -66,6 +66,7 @@ impl<K: DeserializeOwned> Foreign<K> {
 impl<K: DeserializeOwned + Send + Sync + 'static> Object for Foreign<K> {
     type Meta = LossyObjectMeta;
     const DYNAMIC: bool = true;
+    const VALUE_BYTES: usize = size_of::<K>();
 
     fn resource() -> Resource {
         panic!("a Foreign type has no resource of its own: use informer_of(resource) or api_of(resource)")

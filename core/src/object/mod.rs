@@ -114,6 +114,10 @@ pub trait Object: DeserializeOwned + Send + Sync + 'static {
     #[doc(hidden)]
     const PROJECTION: Option<projection::Projection> = None;
 
+    /// The size of the decoded value, without what it points to. A wrapper around an `Arc` gives that of its contents.
+    #[doc(hidden)]
+    const VALUE_BYTES: usize = size_of::<Self>();
+
     /// True if a value can hold fields that it does not serialize, so that saved state lacks them. Set by `Compact`.
     #[doc(hidden)]
     fn is_saved_in_part() -> bool {

@@ -40,6 +40,7 @@ impl<K: DeserializeOwned + Send + Sync + 'static> Object for ForeignProtobuf<K> 
     type Meta = LossyObjectMeta;
     const DYNAMIC: bool = true;
     const PROTOBUF: bool = cfg!(feature = "protobuf");
+    const VALUE_BYTES: usize = size_of::<K>();
 
     fn resource() -> Resource {
         Foreign::<K>::resource()

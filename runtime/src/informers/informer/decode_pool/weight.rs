@@ -6,8 +6,8 @@
 //! So the threads that share the large batches of a heavy cache also take turns at its small ones. Each heap then gains
 //! about as many objects as it loses. The threads must not end meanwhile, because a new one may get another heap.
 
-/// Whole Pods and workloads are larger than this. Projections and compact objects are smaller, and make so few
-/// allocations that a thread reuses the ones that it has just freed.
+/// Whole Pods and workloads are larger than this. Projections and compact objects are smaller. They have little memory
+/// to save, and waking a thread would add more to the cost of their updates.
 const MIN_HEAVY_TYPE_BYTES: usize = 1024;
 
 /// This many Pods take about 30 MiB. Saving less is not worth waking a thread for each update.
@@ -23,9 +23,9 @@ pub(crate) enum Weight {
 }
 
 impl Weight {
-    /// The weight of a cache that has this many objects of the type `T`.
-    pub(crate) fn of<T>(objects: usize) -> Weight {
-        let is_heavy = size_of::<T>() >= MIN_HEAVY_TYPE_BYTES && objects >= MIN_HEAVY_OBJECTS;
+    /// The weight of a cache that has this many objects, whose struct has `type_bytes`.
+    pub(crate) fn of(objects: usize, type_bytes: usize) -> Weight {
+        let is_heavy = type_bytes >= MIN_HEAVY_TYPE_BYTES && objects >= MIN_HEAVY_OBJECTS;
         if is_heavy { Weight::Heavy } else { Weight::Light }
     }
 }

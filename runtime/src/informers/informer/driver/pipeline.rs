@@ -21,7 +21,9 @@ use crate::informer::reclaim::Reclaimer;
 use crate::informer::{InformerSpec, Inner};
 use crate::sync::Arc;
 use crate::sync::atomic::Ordering;
-use informer_core::__private::decode::{Filter, decode_as_parents, filter_mut, fresh_objects, is_saved_in_part};
+use informer_core::__private::decode::{
+    Filter, decode_as_parents, filter_mut, fresh_objects, is_saved_in_part, value_bytes,
+};
 use informer_core::__private::informer::{AnyMachine, ControlInput, changes_namespaces, left_out};
 use informer_core::__private::projection::{decode_unchanged_again, projection_of};
 use informer_core::decode::{Codec, DecodeJob};
@@ -238,7 +240,7 @@ impl<T: Send + Sync + 'static> Pipeline<T> {
             (Quiet::new(store.indexers()), store.len())
         });
 
-        let weight = Weight::of::<T>(cached.max(self.uncommitted));
+        let weight = Weight::of(cached.max(self.uncommitted), value_bytes(&self.codec));
         let replaced = self.reclaimer.take(&job);
         let decoded = self.inner.shared.decode_pool.decode(job, &self.codec, &indexers, replaced, weight);
         self.uncommitted += fresh_objects(&decoded);

@@ -19,7 +19,7 @@ fn write_time(it: &Declared) -> Result<Outcome> {
 /// The long number in the message looks like a time to the library.
 fn advance(it: &Declared) -> Result<Outcome> {
     let phase = PHASES.min(it.site.json["status"]["phase"].as_u64().unwrap_or(0) + 1);
-    let condition = Condition::new("Copying", true, "Copying", &format!("{phase}000000 bytes"));
+    let condition = Condition::new("Copying", true, "Copying", format!("{phase}000000 bytes"));
     it.site.cx.set_status(&it.site.object, json!({"phase": phase}), vec![condition])?;
     Ok(Outcome::done())
 }

@@ -26,12 +26,13 @@ const CLIENT_GO: &str = "client-go";
 const KUBE: &str = "kube-runtime";
 const FLOOR: &str = "floor";
 
-const ROWS: [Row; 5] = [
+const ROWS: [Row; 6] = [
     Row { name: "first sync", unit: "s" },
     Row { name: "CPU for the first sync", unit: "µs per Pod" },
     Row { name: "CPU for a single update", unit: "µs" },
     Row { name: "CPU for an update in a burst", unit: "µs" },
     Row { name: "peak RSS", unit: "MiB" },
+    Row { name: "RSS after three turnovers", unit: "MiB" },
 ];
 // Positions in `ROWS`.
 const WALL: usize = 0;
@@ -39,6 +40,7 @@ const SYNC: usize = 1;
 const SINGLE: usize = 2;
 const BURST: usize = 3;
 const PEAK: usize = 4;
+const STEADY: usize = 5;
 
 /// Updates that each restart one container of a different Pod.
 struct Stream {
@@ -53,6 +55,10 @@ const STREAMS: [Stream; 2] = [
     Stream { row: SINGLE, share: 10, at_once: 1, per_second: 150 },
     Stream { row: BURST, share: 25, at_once: 10, per_second: 300 },
 ];
+
+/// How often every Pod is changed after the last round, and how fast.
+const TURNOVERS: usize = 3;
+const TURNOVER_PER_SECOND: usize = 300;
 
 /// How long the sides get to process the last update before their figures are compared, and how often.
 const SETTLE: Duration = Duration::from_secs(2);
@@ -116,14 +122,23 @@ impl Programs {
         let mut sides = self.variants.each_ref().map(|variant| Side::new(variant.name, ROWS.len()));
         for round in 1..=rounds {
             eprintln!("round {round} of {rounds}");
-            self.round(&cluster, PODS, round, &mut sides)?;
+            let exporters = self.round(&cluster, PODS, round, &mut sides)?;
+            if round == rounds {
+                self.turnovers(&cluster, rounds, &exporters, &mut sides)?;
+            }
         }
         let title = format!("exporter: {PODS} Pods of {size}, {rounds} rounds");
         Ok(Report { title, rows: ROWS.into(), sides: sides.into(), bounds: bounds() })
     }
 
-    /// After the round, each updated Pod has restarted `round` times.
-    fn round(&self, cluster: &Cluster, objects: usize, round: usize, sides: &mut [Side]) -> Result<(), String> {
+    /// After the round, each updated Pod has restarted `round` times. Returns the running sides.
+    fn round(
+        &self,
+        cluster: &Cluster,
+        objects: usize,
+        round: usize,
+        sides: &mut [Side],
+    ) -> Result<Vec<Exporter>, String> {
         let mut exporters = Vec::new();
         let (variants, mut sides): (Vec<_>, Vec<_>) = shuffled(self.variants.iter().zip(sides)).into_iter().unzip();
         for (variant, side) in variants.into_iter().zip(&mut sides) {
@@ -152,6 +167,32 @@ impl Programs {
         }
         for (exporter, side) in exporters.iter().zip(sides) {
             side.record(PEAK, exporter.process.memory()?.peak_mib);
+        }
+        Ok(exporters)
+    }
+
+    /// Changes every Pod in each turnover, and then records the RSS of each side.
+    fn turnovers(
+        &self,
+        cluster: &Cluster,
+        rounds: usize,
+        exporters: &[Exporter],
+        sides: &mut [Side],
+    ) -> Result<(), String> {
+        let first = 0;
+        let at_once = 1;
+        for turnover in 1..=TURNOVERS {
+            eprintln!("turnover {turnover} of {TURNOVERS}");
+            let restarts = rounds + turnover;
+            let mut arguments = vec!["restart".into(), cluster.etcd_url()?];
+            arguments
+                .extend([PODS, first, PODS, restarts, at_once, TURNOVER_PER_SECOND].map(|number| number.to_string()));
+            once::<usize>(&self.pods, &arguments)?;
+            settle(exporters, PODS, restarts * PODS)?;
+        }
+        for exporter in exporters {
+            let side = sides.iter_mut().find(|side| side.name == exporter.process.name).expect("each has a side");
+            side.record(STEADY, exporter.process.memory()?.settled_mib);
         }
         Ok(())
     }

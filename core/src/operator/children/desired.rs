@@ -12,7 +12,7 @@ use super::note::NOTE_PREFIX;
 use super::parent::Parent;
 use super::policy::{Lifetime, Policy, Updates};
 use super::release::Released;
-use super::render::Rendered;
+use super::rendered::Rendered;
 use crate::object::{Key, Resource};
 use crate::operator::json::{items, members, normalize, normalize_numbers, remove, text};
 use crate::operator::view::{MetadataView, WorkloadView, metadata, type_of};

@@ -42,6 +42,7 @@ mod refusal;
 mod relation;
 mod release;
 mod render;
+mod rendered;
 mod repair;
 mod restore;
 mod retention;

@@ -22,8 +22,9 @@
 use super::bodies::Bodies;
 use super::desired::Desired;
 use super::inherited::Following;
-use super::marker::{ANNOTATION, content_hash};
+use super::marker::ANNOTATION;
 use super::parent::Parent;
+use super::rendered::Rendered;
 use super::tracking::add_stored_claim_labels;
 use crate::operator::json::{hash, is_empty, remove};
 use crate::operator::view::type_of;
@@ -45,31 +46,6 @@ pub(super) enum Baseline<'a> {
 impl<'a> Baseline<'a> {
     pub(super) fn of(live: &'a Value) -> Self {
         if live.is_null() { Baseline::Missing } else { Baseline::Stored(live) }
-    }
-}
-
-/// What is sent for a child, given the objects that its call has seen so far.
-#[derive(Clone)]
-pub(super) struct Rendered {
-    pub(super) bodies: Bodies,
-    /// Replaces the body of an update after a repair. It has the values that admission has stored.
-    pub(super) repaired: Option<Value>,
-    /// Writes name this installation's Lease, because another installation has overwritten the child.
-    pub(super) names_lease: bool,
-    /// The hash of the last result of `Inherited::matched_to`. While that stays the same, so does the rendering.
-    matched: Option<u64>,
-    /// The rendering before `add_claim_labels`. Only the stored child needs those labels, and a new one does not.
-    without_claim_labels: Option<Box<Rendered>>,
-}
-
-impl Rendered {
-    pub(super) fn new(bodies: Bodies) -> Self {
-        Rendered { bodies, repaired: None, names_lease: false, matched: None, without_claim_labels: None }
-    }
-
-    /// True if the marker of `live` shows that it was applied with these bodies.
-    fn was_applied_to(&self, live: &Value) -> bool {
-        content_hash(live) == Some(self.bodies.hash())
     }
 }
 

@@ -8,20 +8,15 @@
 //!
 //! If tearing down fails, the cleanup has failed, so the deadline is checked a second time.
 
-use super::caches::Cached;
+use super::after_cleanup::after_cleanup;
 use super::conclusion::add_failure;
 use super::failure::Failure;
 use super::io::{Notice, Request};
 use super::machine::{Machine, Outcome, Procedure};
 use super::prune::Prune;
-use super::task::Task;
-use crate::controller::Verdict;
 use crate::controller::ending::{AfterCleanup, Conclusion};
 use crate::object::{DynamicObject, Obj};
-use crate::operator::view::metadata;
-use crate::time::Duration;
 use alloc::boxed::Box;
-use alloc::string::String;
 use core::task::{Poll, ready};
 
 /// The library's own part of a cleanup.
@@ -109,29 +104,4 @@ impl EndCleanup {
         let names = machine.rules.policy.finalizers().cloned().collect();
         machine.send(Request::RemoveFinalizers { parent: self.parent.clone(), names }, State::RemovingFinalizers)
     }
-}
-
-/// What follows if the cleanup of `parent` ends now, with `conclusion`.
-fn after_cleanup(
-    conclusion: &Conclusion,
-    parent: &Obj<DynamicObject>,
-    machine: &mut Machine<'_>,
-) -> Result<AfterCleanup, Failure> {
-    let deleted_at = metadata(&parent.to_json()?).deleted().seconds();
-    let deleted_for = deleted_at.map(|at| machine.clocks.unix.saturating_sub(Duration::from_secs(at)));
-
-    // Some waits in the queue do not count towards the deadline.
-    let time = machine.memory.cleanup_time();
-    let tried_for = time.mark_active(machine.clocks.now);
-    // A deselected parent has no deletion time, so its deadline counts from the first attempt.
-    let deleted_for = deleted_for.map_or(tried_for, |elapsed| elapsed.saturating_sub(time.extension()));
-    let deadline = machine.rules.policy.cleanup_deadline;
-    Ok(conclusion.after_cleanup(deadline, deleted_for, tried_for))
-}
-
-/// True if this is a cleanup past its deadline, so that a failure now would not be retried.
-pub(super) fn is_last_attempt(machine: &mut Machine<'_>) -> Result<bool, Failure> {
-    let Task::Cleanup(parent) = machine.run.task() else { return Ok(false) };
-    let failed = Conclusion::Failed(Verdict::Retry(String::new()));
-    Ok(matches!(after_cleanup(&failed, &parent.clone(), machine)?, AfterCleanup::GiveUp(_)))
 }

@@ -14,6 +14,7 @@
 //!
 //! The older form of a controller has no `Begin` or `Conclude`. [`Form`] lists the other differences.
 
+mod after_cleanup;
 mod apply;
 mod apply_errors;
 mod begin;
@@ -63,9 +64,11 @@ mod status_change;
 mod status_memory;
 mod stuck_pod;
 mod task;
+mod tracked_reads;
 mod turn;
 mod unhealthy;
 mod unsaved;
+mod unsaved_report;
 mod volumes;
 mod warnings;
 

@@ -1,6 +1,5 @@
 //! [`Rules`]: how the reconciles of one controller differ from those of another.
 
-use super::children::is_same_resource;
 use crate::decode::parent::Misfits;
 use crate::object::{Key, Resource};
 use crate::operator::children::is_built_in_group;
@@ -35,7 +34,7 @@ pub struct Policy {
 
 impl Policy {
     pub(super) fn may_prune(&self, resource: &Resource) -> bool {
-        self.prunable.iter().any(|allowed| is_same_resource(allowed, resource))
+        self.prunable.iter().any(|allowed| allowed.group == resource.group && allowed.plural == resource.plural)
     }
 
     /// The controller's finalizers, current and retired.

@@ -2,7 +2,7 @@
 
 use super::caches::{Cached, Caches};
 use super::failure::Failure;
-use super::unsaved::UnsavedReport;
+use super::unsaved_report::UnsavedReport;
 use crate::object::{Uid, Version, VersionRef, stored_version};
 use crate::operator::children::Parent;
 use crate::operator::status::{DroppedFields, StatedFields, StatusDigest, StatusFight};

@@ -9,43 +9,10 @@ use super::io::Notice;
 use super::machine::{Machine, Outcome, Procedure};
 use super::report::WriteReport;
 use super::task::Task;
-use crate::operator::children::Parent;
-use crate::operator::status::StatusReport;
+use super::unsaved_report::UnsavedReport;
 use alloc::boxed::Box;
-use alloc::string::String;
 use core::task::{Poll, ready};
 use serde_json::Value;
-
-/// Status fields that a run has reported but could not write, with the parent as that run saw it.
-pub(super) struct UnsavedReport {
-    report: StatusReport,
-    history: SaveHistory,
-    parent_uid: String,
-    generation: Option<i64>,
-    was_terminating: bool,
-}
-
-impl UnsavedReport {
-    pub(super) fn is_of(&self, parent: &Parent) -> bool {
-        self.parent_uid == parent.reference.uid
-    }
-}
-
-/// What the attempts to write a report have shown.
-#[derive(Clone, Copy, Default)]
-pub(super) struct SaveHistory {
-    /// The server has rejected the fields, and accepted a status without them.
-    is_invalid: bool,
-    /// The parent's spec was edited, or its deletion has begun, since the first run that could not write its fields.
-    predates_edit: bool,
-}
-
-impl SaveHistory {
-    /// Records that the server has rejected the reported fields, and accepted a status without them.
-    pub(super) fn report_refused(&mut self) {
-        self.is_invalid = true;
-    }
-}
 
 impl Machine<'_> {
     /// Keeps the fields that were reported but not written, for the next run. Call it however this one has ended.
@@ -110,7 +77,7 @@ impl<'a> SaveEarlierReport<'a> {
     /// | the fields predate an edit, and the failure is not a missing permission | `InMemory` |
     /// | any other | none: the run fails |
     ///
-    /// [`SaveHistory`] defines *invalid* and *predate an edit*.
+    /// [`SaveHistory`](super::unsaved_report::SaveHistory) defines *invalid* and *predate an edit*.
     fn after_failure(&self, machine: &Machine<'_>, failure: Failure) -> Result<Saved, Failure> {
         let parent = machine.parent;
         let history = self.unsaved.history;

@@ -48,6 +48,17 @@ pub(super) enum Decision {
     Done,
 }
 
+/// What a pruning removes.
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Scope {
+    /// What a parent that stays does not want, and the notes about that. A deselected parent wants nothing.
+    Unwanted,
+    /// Each child that the table in [`super`] does not keep, for `delete_children`. The call fails until they are gone.
+    AllChildren,
+    /// Only the shared fields of a parent that is being deleted. The garbage collector deletes its children.
+    SharedFields,
+}
+
 /// Why pruning sends no write for a candidate.
 pub(super) enum Keep {
     /// A child that could not be applied may have been meant to replace it, or a child that uses it.

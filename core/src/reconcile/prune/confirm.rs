@@ -1,8 +1,8 @@
 //! The checks before pruning removes anything. A reconciler that has seen outdated inputs may have left out a child.
 
-use super::Scope;
+use super::candidate::Scope;
 use crate::operator::children::ConfirmedParent;
-use crate::reconcile::cleanup::is_last_attempt;
+use crate::reconcile::after_cleanup::is_last_attempt;
 use crate::reconcile::machine::Outcome;
 use crate::reconcile::task::Task;
 use crate::reconcile::{Failure, Machine};

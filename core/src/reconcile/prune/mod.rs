@@ -72,7 +72,7 @@ use crate::operator::rollout::RolloutEnding;
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::string::String;
-use candidate::{Candidates, Decision, PruneCandidate};
+use candidate::{Candidates, Decision, PruneCandidate, Scope};
 use confirm::{check_same_kinds, confirm_parent, not_pruned};
 use core::task::{Poll, ready};
 use decide::{Decide, all_candidates, decide_from_response, shared_candidates};
@@ -92,17 +92,6 @@ pub struct Prune {
     /// The last child that still exists after its deletion, because of a finalizer or a grace period.
     terminating: Option<ChildRef>,
     first_failure: Option<Failure>,
-}
-
-/// What a pruning removes.
-#[derive(Clone, Copy, PartialEq)]
-enum Scope {
-    /// What a parent that stays does not want, and the notes about that. A deselected parent wants nothing.
-    Unwanted,
-    /// Each child that the module's table does not keep, for `delete_children`. The call fails until they are gone.
-    AllChildren,
-    /// Only the shared fields of a parent that is being deleted. The garbage collector deletes its children.
-    SharedFields,
 }
 
 enum State {

@@ -11,29 +11,9 @@ use crate::api::ListOptions;
 use crate::api::adapter::Verbs;
 use crate::error::Error;
 use informer_core::object::MetadataOnly;
-use informer_core::time::{Duration, Time};
 use informer_core::{DynamicObject, Key};
 use serde::Deserialize;
 use std::collections::HashMap;
-
-/// What is known about former parents stays true, so this only frees its memory.
-const FORMER_PARENTS_LIFETIME: Duration = Duration::from_secs(600);
-
-/// What lists have shown about the parents that kept children name.
-#[derive(Default)]
-pub(crate) struct FormerParents {
-    /// The key of each parent, or `None` if it is gone, by the namespace of the children and the parent's uid.
-    answers: HashMap<(String, String), Option<Key>>,
-    listed: Time,
-}
-
-impl FormerParents {
-    pub(super) fn expire(&mut self, now: Time) {
-        if now.since(self.listed) > FORMER_PARENTS_LIFETIME {
-            self.answers = HashMap::new();
-        }
-    }
-}
 
 #[derive(Deserialize)]
 struct Page {

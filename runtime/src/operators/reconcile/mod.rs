@@ -8,6 +8,7 @@ mod child_index;
 pub(crate) mod claims;
 pub(crate) mod details;
 pub(crate) mod fleet;
+mod former_parent_cache;
 mod former_parents;
 pub(crate) mod host;
 mod key_record;

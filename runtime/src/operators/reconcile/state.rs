@@ -1,7 +1,7 @@
 //! [`OperatorState`]: what a controller keeps for its children, tracked reads and status.
 
 use super::fleet::Fleet;
-use super::former_parents::FormerParents;
+use super::former_parent_cache::FormerParents;
 use super::host::Host;
 use super::key_record::{KeyRecord, RunRecord};
 use super::kinds::ChildKind;

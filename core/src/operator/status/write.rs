@@ -156,7 +156,7 @@ impl StatusWrite {
         self.patch_with(live, ownership, removable)
     }
 
-    /// The merge patch of the status of `object`. The fields in `removable` count as ours, whoever owns them.
+    /// The merge patch of the status of `object`. The fields in `removable` count as ours, even if others own them.
     fn patch_with(&self, object: &Value, ownership: &StatusOwnership<'_>, removable: &Value) -> Map<String, Value> {
         let status = &object["status"];
         let mut patch = match &self.update.fields {

@@ -71,15 +71,19 @@ fn write_succeeds_after_a_balancer_closed_the_connection_of_a_runtime_that_was_n
         let server = relay.address();
         let (accepted, connections) = mpsc::channel();
         let balancer = Acceptor::start(move |socket| {
-            test_support::splice(&socket, &TcpStream::connect(server).unwrap());
-            accepted.send(socket).unwrap();
+            let upstream = TcpStream::connect(server).unwrap();
+            test_support::splice(&socket, &upstream);
+            accepted.send((socket, upstream)).unwrap();
         });
         let config = Config::from_url(&balancer.url()).unwrap().with_http_version(client.config().http_version);
         let client = Client::connect(config).unwrap();
         let kept = runtime();
         for _ in 0..3 {
             kept.block_on(write(&client));
-            connections.recv().unwrap().shutdown(Shutdown::Both).unwrap();
+            let (socket, upstream) = connections.recv().unwrap();
+            socket.shutdown(Shutdown::Both).unwrap();
+            // On Linux, `splice` may have closed this side already. Under Wine, a shutdown does not end its blocked read.
+            _ = upstream.shutdown(Shutdown::Both);
             eventually("the connection is closed", || relay.open() == 0);
         }
     });

@@ -35,7 +35,7 @@ spec:
     schema:
       openAPIV3Schema:
         type: object
-        description: "Defined by the operator app-operator 0.1.9"
+        description: "Defined by the operator app-operator 0.2.0"
         properties:
           metadata:
             type: object

@@ -21,6 +21,11 @@ fn config_maps() -> Resource {
     Resource::namespaced("", "v1", "configmaps", "ConfigMap")
 }
 
+/// An informer needs a schema name to be saved.
+fn spec() -> InformerSpec<DynamicObject> {
+    InformerSpec::of(config_maps()).schema("maps-1")
+}
+
 fn main() -> Result<(), Box<dyn Error>> {
     tracing_subscriber::fmt().with_writer(std::io::stderr).init(); // shows the failures of informers
     let mut server = Server::new(informer_sim::Config::default());
@@ -49,7 +54,7 @@ fn main() -> Result<(), Box<dyn Error>> {
 /// Creates an object, and returns the saved cache.
 fn first_run(served: &Served) -> Result<Vec<String>, Box<dyn Error>> {
     let factory = Factory::new(Client::connect(Config::from_url(&served.url())?)?);
-    let maps = factory.informer_of::<DynamicObject>(config_maps());
+    let maps = factory.informer_with(spec());
     maps.handle(|event| println!("first run: {event}"));
     factory.start();
     factory.synced(TIMEOUT)?;
@@ -75,7 +80,7 @@ fn first_run(served: &Served) -> Result<Vec<String>, Box<dyn Error>> {
 /// Starts from the saved cache, and returns the handler's events, sorted.
 fn second_run(served: &Served, lines: &[String]) -> Result<Vec<String>, Box<dyn Error>> {
     let lines = lines.iter().map(String::as_str);
-    let spec = InformerSpec::<DynamicObject>::of(config_maps());
+    let spec = spec();
     let saved = spec.read_saved(lines, |json| DynamicObject::decode(json.as_bytes(), &config_maps()))?;
     let factory = Factory::new(Client::connect(Config::from_url(&served.url())?)?);
     let maps = factory.informer_with(spec.preloaded(saved));

@@ -16,6 +16,17 @@ pub mod queue {
 
     use crate::queue::{Ticket, WorkQueue};
     use crate::time::Time;
+    use core::hash::Hash;
+
+    /// Makes [`is_unfinished`] include the keys that the shutdown drops or rejects.
+    pub fn remember_dropped_keys<K: Clone + Eq + Hash>(queue: &mut WorkQueue<K>) {
+        queue.remember_dropped_keys();
+    }
+
+    /// True if the workers have not finished with the key.
+    pub fn is_unfinished<K: Clone + Eq + Hash>(queue: &WorkQueue<K>, key: &K) -> bool {
+        queue.is_unfinished(key)
+    }
 
     /// When the key of a new ticket became ready.
     pub fn queued_at<K>(queue: &WorkQueue<K>, ticket: &Ticket) -> Time {
@@ -25,19 +36,50 @@ pub mod queue {
 
 /// The deletions for which an acknowledged stream needs more than its notifications.
 pub mod acked {
-    use crate::controller::acked::{self, Acknowledged};
-    use crate::event::Notification;
-    use crate::object::Key;
+    use crate::controller::acked::{self, Acknowledged, Given};
+    use crate::object::{Key, Obj};
     use crate::time::Time;
 
-    /// Records a notification of a preloaded informer, whose initial objects count as delivered.
-    pub fn tell_preloaded<T>(stream: &mut Acknowledged<T>, now: Time, notification: &Notification<T>) {
-        acked::tell_preloaded(stream, now, notification);
+    /// True if the stream has not finished with the changes of `key`.
+    pub fn is_unfinished<T>(stream: &Acknowledged<T>, key: &Key) -> bool {
+        acked::is_unfinished(stream, key)
+    }
+
+    /// Every object that the item holds.
+    pub fn objects_of_item<T>(item: &Given<T>) -> [Option<Obj<T>>; 2] {
+        acked::objects_of_item(item)
     }
 
     /// Enqueues the delivered keys whose add and delete the ring has cancelled.
     pub fn enqueue_hidden_deletions<T>(stream: &mut Acknowledged<T>, now: Time, is_cached: &dyn Fn(&Key) -> bool) {
         acked::enqueue_hidden_deletions(stream, now, is_cached);
+    }
+}
+
+/// The objects that a saved state keeps for consumers that have not finished with their changes.
+pub mod saved {
+    pub use crate::store::checkpoint::history::history;
+    pub use crate::store::checkpoint::unfinished::{ChangeKind, ConsumerId, Unfinished};
+
+    use crate::event::Notification;
+    use crate::listener::Ring;
+    use crate::object::Obj;
+    use crate::store::checkpoint::Saved;
+    use alloc::vec::Vec;
+
+    /// Adds those of the `earlier` objects to a state that it does not have already.
+    pub fn with_earlier<T>(saved: Saved<T>, earlier: Vec<Obj<T>>) -> Saved<T> {
+        saved.with_earlier(earlier)
+    }
+
+    /// Removes the earlier objects from a state, which leaves those that were cached.
+    pub fn take_earlier<T>(saved: &mut Saved<T>) -> Vec<Obj<T>> {
+        saved.take_earlier()
+    }
+
+    /// Queues the result of [`history`], before the ring's initial state.
+    pub fn push_history<T>(ring: &mut Ring<T>, history: Vec<Notification<T>>) {
+        ring.push_history(history);
     }
 }
 
@@ -58,7 +100,7 @@ pub mod controller {
 
 /// Decoding of objects.
 pub mod decode {
-    pub use crate::decode::codec::{decode_as_parents, filter_mut, is_saved_in_part, value_bytes};
+    pub use crate::decode::codec::{decode_as_parents, filter_mut, value_bytes};
     pub use crate::decode::filter::{Encoded, Filter};
     pub use crate::decode::job::fresh_objects;
     pub use crate::decode::parent::{

@@ -12,7 +12,7 @@
 //! - A late record from a reused IP finds the new holder. Prefer the uid where a record has one.
 //! - A Pod that comes and goes during an outage may never be seen, and a restart forgets the deleted Pods.
 
-use informer_blocking::handlers::{HandlerOptions, Overflow, Registration};
+use informer_blocking::handlers::{HandlerOptions, Registration};
 use informer_blocking::{Index, caching::Indexer, prelude::*, queues::WorkQueue};
 use k8s_openapi::api::core::v1::{Pod, PodIP};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
@@ -46,10 +46,8 @@ impl RecentPods {
 
     /// Adds the handler that fills this cache.
     pub(crate) fn follow(self: &Arc<Self>, informer: &Informer<PodInfo>) -> Registration {
-        // By default, a handler that is far behind can miss a Pod that was created and deleted meanwhile.
-        let options = HandlerOptions::named("recent-pods").with_overflow(Overflow::Unbounded);
         let pods = Arc::clone(self);
-        informer.handle_with(options, move |event| pods.record(event))
+        informer.handle_with(HandlerOptions::named("recent-pods"), move |event| pods.record(event))
     }
 
     /// The kubelet replaces a deleted mirror Pod, so a static Pod can have several. One that is not deleted wins, and

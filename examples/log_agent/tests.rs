@@ -117,7 +117,6 @@ fn static_pod_is_found_by_the_uid_that_its_node_knows() {
 fn short_lived_pod_is_found_behind_a_backlog() {
     let agent = Agent::start(HOUR);
     let blocked_handler = agent.pods.writing.lock().unwrap();
-    // A handler's default buffer has room for 1,024 notifications.
     for _ in 0..20 {
         for minute in 0..60 {
             let busy = pod("busy", OTHER_IP, minute).to_string();

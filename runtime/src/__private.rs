@@ -16,6 +16,7 @@ pub use crate::controller::traced::{Subscription, last_reconciles, reconcile_aga
 pub use crate::factory::save::{AfterSave, SaveWait};
 pub use crate::factory::supervisor::is_sharded;
 pub use crate::factory::waits::{CatchUpWait, SyncWait, Wait, block_on_wait};
+pub use crate::handler::with_filter;
 pub use crate::informer::condition::ConditionWait;
 pub use crate::informer::wakeups::WakerGuard;
 pub use crate::leader::host::{Host, Job};

@@ -12,7 +12,7 @@ const GADGETS: Resource = Resource::namespaced("content.example.com", "v1", "gad
 
 /// The transform turns off the comparison of decoded objects, so only the content hash can keep a cached object.
 fn spec(resource: &Resource, strategy: ListStrategy) -> InformerSpec<DynamicObject> {
-    InformerSpec::of(resource.clone()).namespace(NAMESPACE).strategy(strategy).transform(Ok)
+    InformerSpec::of(resource.clone()).namespace(NAMESPACE).strategy(strategy).transform(Ok).schema("content")
 }
 
 fn preloaded(resource: &Resource, file: &str) -> Result<InformerSpec<DynamicObject>, SavedError> {

@@ -28,7 +28,8 @@ fn filter_applies_to_lists_watches_and_saved_state_in_both_encodings() {
             Version::new(stored["metadata"]["resourceVersion"].as_str().unwrap())
         };
         let spec = || {
-            let spec = InformerSpec::<Secret>::new().namespace(&namespace).strategy(strategy).page_size(1);
+            let spec =
+                InformerSpec::<Secret>::new().namespace(&namespace).strategy(strategy).page_size(1).schema("secrets");
             if is_json { spec.json_only() } else { spec }
         };
         let filtered = || {

@@ -64,7 +64,7 @@ impl Scene {
         let spec = |resource| InformerSpec::<DynamicObject>::of(resource).namespace(&namespace);
         let factory = manager.factory();
         let kind = Resource::dynamic(&group, "v1", "monitors", "Monitor", true);
-        let monitors = factory.informer_with(spec(kind.clone()).optional());
+        let monitors = factory.informer_with(spec(kind.clone()).optional().schema("monitors"));
         let log = Arc::clone(&history);
         monitors.handle(move |event| {
             if !matches!(event, Notification::Updated { .. }) {
@@ -222,7 +222,7 @@ fn optional_saved_objects_are_deleted_if_their_crd_was_removed_meanwhile() {
     scene.serve(true, false);
     scene.expect(&["installed", "added"]);
     let spec = InformerSpec::of(scene.monitors.resource().clone()).namespace(&scene.namespace).optional();
-    let spec = spec.preloaded(scene.monitors.saved().unwrap());
+    let spec = spec.schema("monitors").preloaded(scene.monitors.saved().unwrap());
     scene.delete_crd();
 
     let factory = Factory::new(Client::connect(cluster.config("admin")).unwrap());

@@ -166,13 +166,13 @@ fn compact_pods_work_with_indexes_controllers_and_saved_state() {
     let namespace = cluster.namespace("compact");
     let path = Pod::resource().path(Some(&namespace));
     let key = Key::new(&namespace, "a");
-    let spec = || InformerSpec::<Compact<Pod>>::new().namespace(&namespace).without_managed_fields();
+    let spec = || InformerSpec::<Compact<Pod>>::new().namespace(&namespace).without_managed_fields().schema("pods");
     let first = factory(&cluster, InformerDefaults::new().namespace(&namespace));
     let typed = first.informer::<Pod>();
     let compact = first.informer_with(spec());
     assert!(
         first.try_informer(spec().json_only()).is_err()
-            && first.try_informer(InformerSpec::<Compact<Pod>>::new()).is_err()
+            && first.try_informer(InformerSpec::<Compact<Pod>>::new().schema("pods")).is_err()
     );
     let by_phase = compact.index("phase", |pod| pod.unpack().status?.phase);
     let (sender, reconciled) = std::sync::mpsc::channel();
@@ -210,7 +210,7 @@ fn compact_pods_work_with_indexes_controllers_and_saved_state() {
         assert_eq!((updates, &preloaded.lister().get(&key).unwrap().unpack()), (expected_updates, &expected));
     }
     let next = factory(&cluster, InformerDefaults::new());
-    let whole = InformerSpec::<Compact<Pod>>::new().namespace(&namespace);
+    let whole = InformerSpec::<Compact<Pod>>::new().namespace(&namespace).schema("pods");
     let saved = whole.read_saved(lines.iter().map(String::as_str), |json| Ok(serde_json::from_str(json)?)).unwrap();
     let lister = next.informer_with(whole.preloaded(saved)).lister();
     sync(&next);

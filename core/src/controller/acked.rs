@@ -15,8 +15,9 @@
 //!
 //! - Each key has at most one item in flight. Changes in the meantime produce one more item after the acknowledgement.
 //! - A retry delivers the latest state, which may be a deletion.
-//! - A deletion is delivered only if the object was delivered before. It carries the last delivered object, not the
-//!   server's final state, and is redelivered until it is settled.
+//! - A deletion is delivered only if the object was delivered before. An object of the initial state counts as
+//!   delivered, because an earlier run may have processed it.
+//! - A deletion carries the last delivered object, not the server's final state, and is redelivered until it is settled.
 //! - A deletion and recreation may arrive as one item whose uid differs from that of the last delivered object.
 //! - A resync repeats only existing objects. A deletion that is not settled is retried by its own backoff.
 //!
@@ -57,12 +58,13 @@
 use crate::controller::{Controller, ControllerConfig, Counts, Finished, Run, Verdict};
 use crate::listener::last_delivered::Shown as LastDelivered;
 use crate::listener::{Cause, Notification};
-use crate::object::{Key, Obj};
+use crate::object::{Key, Obj, same_incarnation};
 #[cfg(debug_assertions)]
 use crate::queue::CHECKED;
 use crate::queue::QueueConfig;
 use crate::time::{Deadline, Time};
 use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
 use core::fmt;
 use foldhash::fast::FixedState;
 use hashbrown::HashSet;
@@ -75,6 +77,8 @@ pub struct Given<T> {
     object: Option<Obj<T>>,
     last: Option<Obj<T>>,
     initial: bool,
+    /// `last` is only the initial state's version of `object`, which no item has delivered.
+    is_new_to_this_run: bool,
 }
 
 impl<T> Given<T> {
@@ -89,8 +93,10 @@ impl<T> Given<T> {
     }
 
     /// The object last delivered for this key, whatever the verdict was. Always `Some` for a deletion.
+    ///
+    /// In a key's first item it is the object of the initial state if that was deleted or replaced, and otherwise `None`.
     pub fn last(&self) -> Option<&Obj<T>> {
-        self.last.as_ref()
+        self.last.as_ref().filter(|_| !self.is_new_to_this_run)
     }
 
     /// True for the first item of a key from the initial state, even if the object has since been deleted.
@@ -121,6 +127,9 @@ pub struct Acknowledged<T> {
     controller: Controller,
     /// An object stays here until its deletion is settled.
     delivered: LastDelivered<T>,
+    /// Further initial objects of a key in `delivered`. A saved state can have several uids under one key, and each gets
+    /// an item.
+    other_initial: BTreeMap<Key, Vec<Obj<T>>>,
     /// The pending or delivered keys whose last notification was a deletion.
     deleted: BTreeMap<Key, SinceDeletion>,
     unacknowledged_initial: HashSet<Key, FixedState>,
@@ -163,6 +172,7 @@ impl<T> Acknowledged<T> {
         Acknowledged {
             controller,
             delivered: LastDelivered::new(seed),
+            other_initial: BTreeMap::new(),
             deleted: BTreeMap::new(),
             unacknowledged_initial: HashSet::with_hasher(FixedState::with_seed(seed)),
             sync: SyncProgress::Receiving,
@@ -181,11 +191,21 @@ impl<T> Acknowledged<T> {
         if self.was_delivered(notification) {
             return;
         }
-        if matches!(notification, Notification::Added { initial: true, .. }) {
+        if let Notification::Added { object, initial: true, .. } = notification {
             self.unacknowledged_initial.insert(key.clone());
+            self.count_as_delivered(&key, object);
         }
         _ = self.controller.enqueue(now, key);
         self.check_step();
+    }
+
+    /// Remembers an initial object, so that its deletion is delivered even if no item has had the object.
+    fn count_as_delivered(&mut self, key: &Key, object: &Obj<T>) {
+        match self.delivered.get(key) {
+            None => _ = self.delivered.put(object.clone()),
+            Some(known) if same_incarnation(known.uid(), object.uid()) => {}
+            Some(_) => self.other_initial.entry(key.clone()).or_default().push(object.clone()),
+        }
     }
 
     /// True if `take` has already delivered this change, which it can because the cache is ahead of the notifications.
@@ -223,11 +243,7 @@ impl<T> Acknowledged<T> {
         loop {
             let run = self.controller.next(now)?;
             let object = read_cache(run.key());
-            // `put` returns the object that it replaces. A deleted one stays until the deletion is settled.
-            let last = match &object {
-                Some(object) => self.delivered.put(object.clone()),
-                None => self.delivered.get(run.key()).cloned(),
-            };
+            let last = self.exchange_delivered(run.key(), object.as_ref());
             if object.is_none() && last.is_none() {
                 self.skip(now, run);
                 continue;
@@ -236,9 +252,33 @@ impl<T> Acknowledged<T> {
                 *since = if object.is_some() { SinceDeletion::RecreatedObject } else { SinceDeletion::NoObject };
             }
             let initial = self.unacknowledged_initial.contains(run.key());
+            let is_new_to_this_run = initial && is_same_object(last.as_ref(), object.as_ref());
             self.check_step();
-            return Some(Given { run, object, last, initial });
+            return Some(Given { run, object, last, initial, is_new_to_this_run });
         }
+    }
+
+    /// Records that an item delivers `object`, and returns the object that it replaces or reports as deleted.
+    fn exchange_delivered(&mut self, key: &Key, object: Option<&Obj<T>>) -> Option<Obj<T>> {
+        // A deleted object stays in `delivered` until its deletion is settled.
+        let last = match object {
+            Some(object) => self.delivered.put(object.clone()),
+            None => self.delivered.get(key).cloned(),
+        };
+        let reports_deletion = last.is_some() && !is_same_object(last.as_ref(), object);
+        if reports_deletion {
+            return last;
+        }
+
+        let Some(others) = self.other_initial.get_mut(key) else { return last };
+        let other = others.pop().expect("an empty list is removed");
+        if others.is_empty() {
+            self.other_initial.remove(key);
+        }
+        if object.is_none() {
+            self.delivered.put(other.clone());
+        }
+        Some(other)
     }
 
     /// Finishes a key with nothing to deliver: its object was deleted before the first delivery, or the deletion is settled.
@@ -262,9 +302,13 @@ impl<T> Acknowledged<T> {
     ///
     /// If the item belongs to another stream.
     pub fn answer(&mut self, now: Time, item: Given<T>, verdict: Verdict) -> Finished {
-        let settles_deletion = item.object.is_none() && settles(&verdict);
+        let is_settled = settles(&verdict);
+        let settles_deletion = item.object.is_none() && is_settled;
         self.unacknowledged_initial.remove(item.key());
         let finished = self.controller.finished(now, item.run, verdict);
+        if is_settled && self.other_initial.contains_key(&finished.key) {
+            _ = self.controller.enqueue(now, finished.key.clone());
+        }
         if settles_deletion {
             self.delivered.remove(&finished.key);
             self.forget_deletion_unless_pending(&finished.key);
@@ -285,7 +329,11 @@ impl<T> Acknowledged<T> {
 
     /// Removes and returns the last delivered objects, so that the caller can drop them one at a time.
     pub fn take_objects(&mut self) -> impl Iterator<Item = Obj<T>> + use<T> {
-        self.delivered.take()
+        let mut others = Vec::new();
+        while let Some((_, mut objects)) = self.other_initial.pop_first() {
+            others.append(&mut objects);
+        }
+        self.delivered.take().chain(others)
     }
 
     /// The number of ready keys, as of the last call that passed a time. Some may have nothing to deliver.
@@ -353,13 +401,14 @@ impl<T> fmt::Debug for Acknowledged<T> {
     }
 }
 
-/// Like [`Acknowledged::tell`], for the stream of a preloaded informer. Its initial objects count as delivered, because
-/// the run that saved them has delivered them.
-pub(crate) fn tell_preloaded<T>(stream: &mut Acknowledged<T>, now: Time, notification: &Notification<T>) {
-    stream.tell(now, notification);
-    if let Notification::Added { object, initial: true, .. } = notification {
-        stream.delivered.put(object.clone());
-    }
+/// True if the stream has not finished with the changes of `key` that it has recorded. That also holds after a stop.
+pub(crate) fn is_unfinished<T>(stream: &Acknowledged<T>, key: &Key) -> bool {
+    stream.controller.state(key).is_some() || stream.deleted.contains_key(key) || stream.other_initial.contains_key(key)
+}
+
+/// Returns the objects of an item, so that the caller can keep them alive while it holds a lock.
+pub(crate) fn objects_of_item<T>(item: &Given<T>) -> [Option<Obj<T>>; 2] {
+    [item.object.clone(), item.last.clone()]
 }
 
 /// Enqueues the keys whose [recreated object](SinceDeletion) was delivered and has left the cache again. Call it after
@@ -371,6 +420,11 @@ pub(crate) fn enqueue_hidden_deletions<T>(stream: &mut Acknowledged<T>, now: Tim
             _ = stream.controller.enqueue(now, key.clone());
         }
     }
+}
+
+/// True if both are versions of one object.
+fn is_same_object<T>(a: Option<&Obj<T>>, b: Option<&Obj<T>>) -> bool {
+    matches!((a, b), (Some(a), Some(b)) if same_incarnation(a.uid(), b.uid()))
 }
 
 /// True if the item is not delivered again after this verdict.
@@ -482,8 +536,6 @@ mod tests {
         initial_pending: usize,
         /// The initial keys that the stream has received, and that are not acknowledged.
         initial: BTreeSet<Key>,
-        /// Those that were deleted at the time of a `take`, and so may need no acknowledgement.
-        gone: BTreeSet<Key>,
         in_flight: Vec<Given<u64>>,
         /// The version of each object as the consumer knows it.
         view: BTreeMap<Key, u64>,
@@ -505,7 +557,6 @@ mod tests {
                 world,
                 stream: stream(),
                 initial: BTreeSet::new(),
-                gone: BTreeSet::new(),
                 in_flight: Vec::new(),
                 view: BTreeMap::new(),
                 sync_reports: 0,
@@ -524,7 +575,7 @@ mod tests {
                 _ => self.now = self.now + self.rng.span(Duration::from_millis(20)),
             }
             self.sync_reports += u32::from(self.stream.poll_synced());
-            let may_be_synced = self.initial_pending == 0 && self.initial.is_subset(&self.gone);
+            let may_be_synced = self.initial_pending == 0 && self.initial.is_empty();
             assert!(self.sync_reports == 0 || may_be_synced, "seed {}: synced too early", self.seed);
             self.stream.check();
         }
@@ -534,6 +585,8 @@ mod tests {
                 self.stream.tell(self.now, &notification);
                 if self.initial_pending > 0 {
                     self.initial.insert(notification.key().to_key());
+                    // An earlier run may have processed the object.
+                    self.view.insert(notification.key().to_key(), **notification.object());
                     self.initial_pending -= 1;
                 }
             }
@@ -544,17 +597,16 @@ mod tests {
 
         fn take_one(&mut self) {
             let seed = self.seed;
-            self.gone.extend(self.initial.iter().filter(|key| !self.world.live.contains_key(*key)).cloned());
             let Some(item) = self.world.take(&mut self.stream, self.now) else { return };
             let key = item.key();
             let version = |object: Option<&Obj<u64>>| object.map(|object| **object);
             assert!(self.in_flight.iter().all(|other| other.key() != key), "seed {seed}: {key} is in flight twice");
-            assert!(item.object().is_some() || self.view.contains_key(key), "seed {seed}: {item:?}");
+            assert!(item.object().is_some() || item.last().is_some(), "seed {seed}: {item:?}");
             assert_eq!(version(item.object()), version(self.world.live.get(key)), "seed {seed}: the newest state");
-            assert_eq!(version(item.last()), self.view.get(key).copied(), "seed {seed}");
-            if !self.gone.contains(key) {
-                assert_eq!(item.is_initial(), self.initial.contains(key), "seed {seed}: {item:?}");
-            }
+            let is_new_to_this_run = item.is_initial() && item.object().is_some();
+            let last = self.view.get(key).copied().filter(|_| !is_new_to_this_run);
+            assert_eq!(version(item.last()), last, "seed {seed}");
+            assert_eq!(item.is_initial(), self.initial.contains(key), "seed {seed}: {item:?}");
             self.in_flight.push(item);
         }
 
@@ -625,14 +677,53 @@ mod tests {
         let mut world = World::default();
         let mut stream = stream();
         let now = Time::ZERO;
-        world.put("a", true);
+        world.put("a", false);
         world.delete("a");
         world.deliver(&mut stream, now);
-        stream.told_initial();
-        assert!(!stream.poll_synced(), "the key has not been dequeued yet");
         assert!(world.take(&mut stream, now).is_none());
-        assert!(stream.poll_synced() && !stream.poll_synced());
         assert_eq!((stream.counts(), stream.waiting()), (Counts::default(), 0));
+    }
+
+    #[test]
+    fn deletion_of_a_saved_object_is_delivered_whether_the_first_list_or_the_watch_reports_it() {
+        let mut world = World::default();
+        let mut stream = stream();
+        let now = Time::ZERO;
+        world.put("listed", true);
+        world.put("watched", true);
+        world.delete("listed");
+        world.deliver(&mut stream, now);
+        stream.told_initial();
+        world.delete("watched");
+        world.deliver(&mut stream, now);
+
+        for expected in ["ns/listed@1 is gone, attempt 1, initial", "ns/watched@2 is gone, attempt 1, initial"] {
+            assert!(!stream.poll_synced());
+            let item = world.take(&mut stream, now).unwrap();
+            assert_eq!(describe(&item), expected);
+            stream.answer(now, item, Verdict::Done);
+        }
+        assert!(stream.poll_synced());
+        assert_eq!((stream.given(), stream.waiting()), (0, 0));
+    }
+
+    #[test]
+    fn each_saved_uid_of_a_key_gets_an_item() {
+        let with_uid = |uid: &str| Obj::new(Key::new("ns", "a"), Uid::new(uid), Version::new("1"), 0);
+        for cached in [None, Some(with_uid("u3"))] {
+            let mut stream = stream();
+            let now = Time::ZERO;
+            for uid in ["u1", "u2"] {
+                stream.tell(now, &Notification::Added { object: with_uid(uid), initial: true, cause: Cause::List });
+            }
+            let mut ended = Vec::new();
+            while let Some(item) = stream.take(now, |_| cached.clone()) {
+                ended.push(item.last().unwrap().uid().to_string());
+                stream.answer(now, item, Verdict::Done);
+            }
+            assert_eq!(ended, ["u1", "u2"]);
+            assert_eq!((stream.given(), stream.waiting()), (cached.iter().count(), 0));
+        }
     }
 
     #[test]

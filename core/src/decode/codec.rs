@@ -39,8 +39,6 @@ struct Options {
     schema: Option<Schema>,
     metadata_only: bool,
     projection: Option<Projection>,
-    /// `Object::is_saved_in_part` of the decoded type, and false after a transform.
-    saved_in_part: bool,
     /// See [`value_bytes`].
     value_bytes: usize,
     keep_managed_fields: bool,
@@ -72,7 +70,6 @@ impl<T: Object> Codec<T> {
             schema: T::protobuf_schema(&resource),
             metadata_only: T::is_metadata_only(),
             projection: T::PROJECTION,
-            saved_in_part: T::is_saved_in_part(),
             value_bytes: T::VALUE_BYTES,
             keep_managed_fields: true,
             parent_probe: None,
@@ -108,7 +105,7 @@ impl<T: 'static> Codec<T> {
             same: |_, _| false,
             filter: self.filter,
             // A transform's saved result can hold what the server does not, so it must not be decoded again.
-            options: Options { saved_in_part: false, value_bytes: size_of::<U>(), ..self.options },
+            options: Options { value_bytes: size_of::<U>(), ..self.options },
         }
     }
 }
@@ -188,11 +185,6 @@ pub fn decode_as_parents<T>(codec: &mut Codec<T>, probe: Probe, misfits: Misfits
 /// The projection that `codec` decodes, before any transform.
 pub fn projection_of<T>(codec: &Codec<T>) -> Option<Projection> {
     codec.options.projection
-}
-
-/// True if `codec` has no transform, and its values can have fields that saved state lacks.
-pub fn is_saved_in_part<T>(codec: &Codec<T>) -> bool {
-    codec.options.saved_in_part
 }
 
 /// The size of the struct that `codec` builds, which hints at how much memory an object takes.

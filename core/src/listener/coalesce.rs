@@ -57,7 +57,11 @@ pub(super) fn join<T>(before: RingEntry<T>, after: Notification<T>) -> Joined<T>
         (before @ RingEntry::Change(Added { .. } | Updated { .. }), after @ Added { .. })
         | (before @ RingEntry::Change(Deleted { .. }), after @ (Updated { .. } | Deleted { .. }))
         | (
-            before @ (RingEntry::Batch { .. } | RingEntry::Replay(_) | RingEntry::Resync(_) | RingEntry::Synced),
+            before @ (RingEntry::Batch { .. }
+            | RingEntry::History(_)
+            | RingEntry::Replay(_)
+            | RingEntry::Resync(_)
+            | RingEntry::Synced),
             after,
         ) => {
             debug_assert!(false, "{after} cannot follow the buffered entry for its key");
@@ -92,7 +96,11 @@ mod tests {
         let entry = |entry: &RingEntry<u32>| match entry {
             RingEntry::Change(change) => change.to_string(),
             RingEntry::Nothing(_) => "nothing".to_string(),
-            RingEntry::Batch { .. } | RingEntry::Replay(_) | RingEntry::Resync(_) | RingEntry::Synced => {
+            RingEntry::Batch { .. }
+            | RingEntry::History(_)
+            | RingEntry::Replay(_)
+            | RingEntry::Resync(_)
+            | RingEntry::Synced => {
                 unreachable!("not a single-key entry")
             }
         };

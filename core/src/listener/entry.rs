@@ -4,6 +4,7 @@ use super::batch::Batch;
 use crate::event::Notification;
 use crate::object::{Key, KeyRef};
 use crate::store::Snapshot;
+use alloc::vec::IntoIter;
 
 /// Undelivered notifications, or a marker, in a handler's ring.
 pub(super) enum RingEntry<T> {
@@ -11,6 +12,8 @@ pub(super) enum RingEntry<T> {
     Batch { batch: Batch<T>, at: usize },
     /// One notification that this ring owns, so that later ones can be merged into it.
     Change(Notification<T>),
+    /// The history of the earlier objects of a saved state, which precedes the initial state. Nothing is merged into it.
+    History(IntoIter<Notification<T>>),
     /// The initial state.
     Replay(SnapshotPosition<T>),
     /// A repeat of every object.
@@ -40,7 +43,11 @@ impl<T> RingEntry<T> {
         match self {
             RingEntry::Change(notification) => Some(notification.key()),
             RingEntry::Nothing(key) => Some(key.borrowed()),
-            RingEntry::Batch { .. } | RingEntry::Replay(_) | RingEntry::Resync(_) | RingEntry::Synced => None,
+            RingEntry::Batch { .. }
+            | RingEntry::History(_)
+            | RingEntry::Replay(_)
+            | RingEntry::Resync(_)
+            | RingEntry::Synced => None,
         }
     }
 }

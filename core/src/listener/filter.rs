@@ -5,7 +5,7 @@
 //! | handler has the object | change | passes the filter | delivered as |
 //! |---|---|---|---|
 //! | no | added | yes | added, unchanged |
-//! | no | updated | yes | added, with `initial` false |
+//! | no | updated | yes | added; `initial` only in the history of a saved state |
 //! | yes | updated | yes | updated; `old` is the handler's object |
 //! | yes | updated | no | deleted; `object` and `old` are the handler's object; final state unknown if the uid changed |
 //! | yes | deleted | not tested | deleted; `old` is the handler's object |
@@ -82,9 +82,14 @@ impl<T> Filter<T> {
                 if !(self.keep)(object) {
                     return None;
                 }
-                let before = self.seen.put(object.clone());
-                debug_assert!(before.is_none(), "received an add for a key that the handler already has");
-                Some(Cow::Borrowed(notification))
+                match self.seen.put(object.clone()) {
+                    None => Some(Cow::Borrowed(notification)),
+                    // The history of a saved state can end with an object that the initial state repeats.
+                    Some(seen) if Obj::ptr_eq(&seen, object) => None,
+                    Some(old) => {
+                        Some(Cow::Owned(Notification::Updated { old, new: object.clone(), cause: Cause::Relist }))
+                    }
+                }
             }
             Notification::Updated { old, new, cause } => {
                 let keeps = (self.keep)(new);
@@ -104,7 +109,8 @@ impl<T> Filter<T> {
                         cause,
                     })),
                     None if keeps => {
-                        Some(Cow::Owned(Notification::Added { object: new.clone(), initial: false, cause }))
+                        let initial = cause == Cause::List;
+                        Some(Cow::Owned(Notification::Added { object: new.clone(), initial, cause }))
                     }
                     None => None,
                 }

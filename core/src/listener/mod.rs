@@ -9,10 +9,10 @@
 //! position. The handler borrows a run of notifications as a [`Walk`].
 //!
 //! The initial state and a resync are each one entry that iterates over a snapshot, with live changes queued behind it.
-//! Past its limit, a ring coalesces to at most two notifications per key: a delete and what followed it. Add, update
-//! and delete stay in order, and `old` remains the object that the handler last saw. A coalescing ring copies what it
-//! needs out of the shared batches. Memory is therefore bounded by the live keys, and a slow handler keeps alive only
-//! the batch of its current call.
+//! By default a ring grows, and delivers every notification in order. Past its [limit](Overflow), it coalesces to at most
+//! two notifications per key: a delete and what followed it. A key's add, update and delete stay in order, and `old`
+//! remains the object that the handler last saw. A coalescing ring copies what it needs out of the shared batches.
+//! Memory is therefore bounded by the limit and the live keys.
 //!
 //! The running call does not count against the limit. Neither does the first change for an idle handler, even if more
 //! arrive before its thread wakes.

@@ -129,6 +129,7 @@ fn ops() -> impl Strategy<Value = Vec<Op>> {
 fn overflow() -> impl Strategy<Value = Overflow> {
     prop_oneof![
         4 => (0usize..6).prop_map(|limit| Overflow::Coalesce { limit }),
+        4 => (0usize..6).prop_map(|limit| Overflow::Grow { limit }),
         2 => Just(Overflow::Unbounded),
         1 => (0usize..6).prop_map(|limit| Overflow::Disconnect { limit }),
         1 => (0usize..6).prop_map(|limit| Overflow::Pause { limit }),

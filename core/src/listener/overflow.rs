@@ -6,7 +6,19 @@
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub enum Overflow {
-    /// Buffers up to `limit` notifications, then coalesces them per key. This is the default, with a limit of 1,024.
+    /// Delivers every notification in order, from a buffer that grows and shrinks with the backlog. This is the
+    /// default, with a limit of 10,000.
+    ///
+    /// The limit protects the process from a handler that is stuck. Past it, further notifications are coalesced per
+    /// key, and their deletions are delivered first. The adapters then log an error, and report the informer as
+    /// unhealthy until the handler has caught up.
+    Grow {
+        /// The number of notifications buffered before coalescing starts. The cache's number of objects takes its
+        /// place if that is more, so that a relist fits.
+        limit: usize,
+    },
+    /// Buffers up to `limit` notifications, then coalesces them per key. The handler skips to each key's newest state.
+    /// It can miss an object that is created and deleted meanwhile, and receive different keys out of order.
     Coalesce {
         /// The number of notifications buffered before coalescing starts.
         limit: usize,
@@ -36,16 +48,22 @@ impl Overflow {
     pub fn limit(self) -> Option<usize> {
         match self {
             Overflow::Unbounded => None,
-            Overflow::Coalesce { limit } | Overflow::Disconnect { limit } | Overflow::Pause { limit } => Some(limit),
+            Overflow::Grow { limit }
+            | Overflow::Coalesce { limit }
+            | Overflow::Disconnect { limit }
+            | Overflow::Pause { limit } => Some(limit),
         }
     }
 }
 
 impl Default for Overflow {
     fn default() -> Self {
-        Overflow::Coalesce { limit: DEFAULT_LIMIT }
+        Overflow::Grow { limit: GROWTH_LIMIT }
     }
 }
 
-/// The default number of notifications buffered before coalescing. It equals client-go's initial buffer size.
+/// The limit of the default policy. Each notification can keep an outdated object alive.
+const GROWTH_LIMIT: usize = 10_000;
+
+/// A limit for consumers that need only keys, and so a small buffer. It equals client-go's initial buffer size.
 pub const DEFAULT_LIMIT: usize = 1_024;

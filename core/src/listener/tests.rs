@@ -101,10 +101,12 @@ proptest! {
     #[test]
     fn merging_keeps_every_chain_legal(
         limit in 1usize..6,
+        grows in any::<bool>(),
         recreated in recreated(),
         ops in prop::collection::vec((0u8..4, event(), 0usize..4), 0..200),
     ) {
-        let mut ring = Ring::new(Overflow::Coalesce { limit }).with_recreated(recreated);
+        let overflow = if grows { Overflow::Grow { limit } } else { Overflow::Coalesce { limit } };
+        let mut ring = Ring::new(overflow).with_recreated(recreated);
         let mut world = World::default();
         let mut view = BTreeMap::new();
         for (key, event, pops) in ops {
@@ -316,4 +318,81 @@ fn batch_buffers_are_reused_and_released_at_rest() {
     let mut left = 0;
     batches.rest(|delivered| left += delivered.count());
     assert_eq!((left, second.into_notifications().map(|delivered| delivered.len())), (8, Some(4)));
+}
+
+/// Pops every notification.
+fn pop_all(ring: &mut Ring<u64>) -> Vec<String> {
+    let deliveries = core::iter::from_fn(|| ring.pop());
+    let notifications = deliveries.filter_map(|delivery| match delivery {
+        Delivery::Notification(notification) => Some(notification.to_string()),
+        Delivery::Synced => None,
+    });
+    notifications.collect()
+}
+
+#[test]
+fn default_ring_delivers_a_backlog_of_10_000_in_order_and_then_shrinks() {
+    let mut ring = Ring::new(Overflow::default());
+    let mut world = World::default();
+    let mut expected = Vec::new();
+    for _ in 0..5_000 {
+        for delete in [false, true] {
+            let notification = world.change(0, delete).unwrap();
+            expected.push(notification.to_string());
+            ring.push_batch(&Batch::from(Vec::from([notification])));
+        }
+    }
+    assert!(!ring.has_overflowed());
+    assert_eq!(pop_all(&mut ring), expected);
+    assert_eq!(ring.capacity(), 0);
+}
+
+#[test]
+fn overflowed_ring_keeps_its_backlog_and_delivers_later_deletions_first() {
+    let mut ring = Ring::new(Overflow::Grow { limit: 1 });
+    let mut world = World::default();
+    for key in [0, 1, 2] {
+        world.change(key, false);
+    }
+    // The first counts as running, and the second fills the ring.
+    for (key, delete) in [(0, false), (0, false), (3, false), (1, false), (2, true), (1, true), (3, false), (1, false)]
+    {
+        ring.push(world.change(key, delete).unwrap());
+    }
+    assert!(ring.has_overflowed());
+    let expected =
+        ["updated k0@4 (was 1)", "updated k0@5 (was 4)", "deleted k2@8", "deleted k1@9", "added k3@10", "added k1@11"];
+    assert_eq!(pop_all(&mut ring), expected);
+    assert!(!ring.has_overflowed() && !ring.has_work());
+}
+
+#[test]
+fn ring_grows_to_the_size_of_the_cache_until_it_has_caught_up() {
+    let mut ring = Ring::new(Overflow::Grow { limit: 1 });
+    let mut world = World::default();
+    let mut push = |ring: &mut Ring<u64>, cached| {
+        ring.grow_to(cached);
+        ring.push(world.change(0, false).unwrap());
+    };
+    for cached in [4, 3, 2, 1, 0] {
+        push(&mut ring, cached);
+    }
+    assert!(!ring.has_overflowed());
+    assert_eq!(pop_all(&mut ring).len(), 5);
+
+    for _ in 0..3 {
+        push(&mut ring, 0);
+    }
+    assert!(ring.has_overflowed());
+}
+
+#[test]
+fn history_is_never_merged() {
+    for overflow in [Overflow::Grow { limit: 0 }, Overflow::Coalesce { limit: 0 }] {
+        let mut ring = Ring::new(overflow);
+        let mut world = World::default();
+        ring.push_history([false, true].map(|delete| world.change(0, delete).unwrap()).into());
+        ring.push(world.change(0, false).unwrap());
+        assert_eq!(pop_all(&mut ring), ["added k0@1", "deleted k0@2", "added k0@3"]);
+    }
 }

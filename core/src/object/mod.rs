@@ -118,12 +118,6 @@ pub trait Object: DeserializeOwned + Send + Sync + 'static {
     #[doc(hidden)]
     const VALUE_BYTES: usize = size_of::<Self>();
 
-    /// True if a value can hold fields that it does not serialize, so that saved state lacks them. Set by `Compact`.
-    #[doc(hidden)]
-    fn is_saved_in_part() -> bool {
-        false
-    }
-
     /// The resource under which the server serves this type.
     ///
     /// # Panics

@@ -17,6 +17,7 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
     pub fn add_after(&mut self, now: Time, key: K, delay: Duration) -> bool {
         self.advance(now);
         if self.is_shutting_down() {
+            self.reject(&key);
             return false;
         }
         let slot = self.find_or_insert(key);
@@ -38,6 +39,7 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
     pub fn add_rate_limited_after(&mut self, now: Time, key: K, min_delay: Duration) -> bool {
         self.advance(now);
         if self.is_shutting_down() {
+            self.reject(&key);
             return false;
         }
         let now = self.clock.now();

@@ -83,6 +83,7 @@ pub(crate) use invariants::CHECKED;
 pub(crate) use origin::Origin;
 
 use crate::time::{Clock, Time};
+use alloc::collections::BTreeSet;
 use core::fmt;
 use core::hash::{BuildHasher, Hash};
 use entry::{Entry, Stage, TicketNumber};
@@ -150,6 +151,8 @@ pub struct WorkQueue<K> {
     /// The number of the last ticket.
     tickets: u32,
     phase: QueuePhase,
+    /// The hashes of the keys that the shutdown has dropped or rejected, if the driver has asked for them.
+    dropped: Option<BTreeSet<u64>>,
 }
 
 /// Whether the queue is open or shutting down.
@@ -177,6 +180,7 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
             again: 0,
             tickets: config.seed as u32, // helps to detect another queue's ticket
             phase: QueuePhase::Open,
+            dropped: None,
         }
     }
 
@@ -197,6 +201,7 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
     pub(crate) fn add_from(&mut self, now: Time, key: K, priority: Priority, origin: Origin) -> bool {
         self.advance(now);
         if self.is_shutting_down() {
+            self.reject(&key);
             return false;
         }
         let slot = self.find_or_insert(key);

@@ -2,6 +2,29 @@
 
 use super::timers::NO_TIMER;
 use super::{QueuePhase, WorkQueue};
+use core::hash::{BuildHasher, Hash};
+
+/// Which keys the workers have not finished with. A saved state keeps the deleted objects of those keys.
+impl<K: Clone + Eq + Hash> WorkQueue<K> {
+    /// Makes [`is_unfinished`](Self::is_unfinished) include the keys that the shutdown drops or rejects.
+    pub(crate) fn remember_dropped_keys(&mut self) {
+        self.dropped.get_or_insert_default();
+    }
+
+    /// True if the key is ready, in processing, delayed or failing, or was lost to the shutdown.
+    pub(crate) fn is_unfinished(&self, key: &K) -> bool {
+        let was_dropped = self.dropped.as_ref().is_some_and(|dropped| dropped.contains(&self.hasher.hash_one(key)));
+        was_dropped || self.find(key).is_some()
+    }
+
+    /// Notes an add that comes after the shutdown.
+    #[cold]
+    pub(super) fn reject(&mut self, key: &K) {
+        if let Some(dropped) = &mut self.dropped {
+            dropped.insert(self.hasher.hash_one(key));
+        }
+    }
+}
 
 impl<K> WorkQueue<K> {
     /// Shuts the queue down. Further adds are ignored and delays are dropped, but ready keys are still handed out. It
@@ -19,7 +42,11 @@ impl<K> WorkQueue<K> {
     fn begin_shutdown(&mut self, phase: QueuePhase) {
         self.phase = phase;
         for timer in self.timers.take() {
-            self.entries[timer.slot as usize].timer = NO_TIMER;
+            let entry = &mut self.entries[timer.slot as usize];
+            entry.timer = NO_TIMER;
+            if let Some(dropped) = &mut self.dropped {
+                dropped.insert(entry.hash);
+            }
             self.drop_if_vacant(timer.slot);
         }
         self.check_step();

@@ -1,6 +1,6 @@
 //! What a stop and a drain do with the notifications that a handler has not processed.
 
-use super::adapter::{HandlerOptions, Informer, ItemOptions, Manager, ManagerOptions, Overflow, Registration};
+use super::adapter::{HandlerOptions, Informer, ItemOptions, Manager, ManagerOptions, Registration};
 use super::stop::assert_stops;
 use super::*;
 use informer_sim::Served;
@@ -8,12 +8,11 @@ use informer_sim::Served;
 /// More than a handler claims at once, so that `pending` does not count all of them.
 const CHANGES: usize = 32;
 
-/// An unbounded handler that logs each notification, and then blocks until the sender is dropped.
+/// A handler that logs each notification, and then blocks until the sender is dropped.
 pub(super) fn blocked_handler(maps: &Informer<ConfigMap>, name: &str, log: &Log) -> (Registration, mpsc::Sender<()>) {
     let (release, released) = mpsc::channel::<()>();
     let log = log.clone();
-    let options = HandlerOptions::named(name).with_overflow(Overflow::Unbounded);
-    let registration = maps.handle_with(options, move |event| {
+    let registration = maps.handle_with(HandlerOptions::named(name), move |event| {
         log.add(line(event));
         _ = released.recv();
     });
@@ -34,6 +33,37 @@ fn create_all(served: &Served, maps: &Informer<ConfigMap>) -> Vec<String> {
     }
     eventually("the cache has every object", || maps.lister().len() == CHANGES);
     (0..CHANGES).map(|number| format!("+web/m{number}=1")).collect()
+}
+
+#[test]
+fn blocked_handler_receives_every_short_lived_object_in_order() {
+    on_runtime(|| {
+        let served = serve();
+        let (factory, maps) = synced_informer(&served);
+        let log = Log::default();
+        let (registration, release) = blocked_handler(&maps, "audit", &log);
+        assert!(handler_syncs(&registration));
+
+        let mut expected = Vec::new();
+        for number in 0..1_500 {
+            let key = format!("web/m{number}");
+            put(&served, &key, "1");
+            delete(&served, &key);
+            expected.extend([format!("+{key}=1"), format!("-{key}=1")]);
+            // The simulator ends a watch that falls far behind, and the relist would hide objects.
+            if number % 100 == 99 {
+                eventually("the ring has the changes", || registration.pending() + 8 >= expected.len());
+            }
+        }
+        put(&served, "web/last", "1");
+        expected.push("+web/last=1".into());
+        eventually("the cache has the last object", || maps.lister().get(&Key::new("web", "last")).is_some());
+        assert!(factory.health().is_healthy());
+
+        drop(release);
+        assert!(drain(&registration));
+        assert_eq!(log.lines(), expected);
+    });
 }
 
 #[test]

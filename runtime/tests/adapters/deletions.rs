@@ -1,14 +1,14 @@
 //! Deletions where saved state, overflow and quarantine meet. `runtime/tests/drive/copies` combines them at random.
 
-use super::adapter::{HandlerOptions, Informer, ItemOptions, Lookup, Overflow, Saved};
-use super::backlog::{blocked_handler, synced_informer};
-use super::saving::{BRIEFLY, delete_from_cache, next_run};
+use super::adapter::{Informer, ItemOptions, Lookup, Overflow, Saved};
+use super::backlog::blocked_handler;
+use super::saving::{BRIEFLY, delete_from_cache, next_run, saving_informer, saving_spec};
 use super::*;
 use informer_core::object::DecodeError;
 use informer_runtime::events::acked::{Item, ItemSource, NextItem};
 use informer_sim::Served;
 
-fn put_in_cache(served: &Served, maps: &Informer<ConfigMap>, key: &str, value: &str) {
+pub(super) fn put_in_cache(served: &Served, maps: &Informer<ConfigMap>, key: &str, value: &str) {
     put(served, key, value);
     let key: Key = key.parse().unwrap();
     eventually("the cache has the object", || maps.lister().get(&key).is_some_and(|map| map.text() == value));
@@ -23,7 +23,7 @@ fn finish(item: Item<ConfigMap>) -> String {
 }
 
 /// Finishes the items that are ready, and returns them sorted.
-fn finish_ready(items: &ItemSource<ConfigMap>) -> Vec<String> {
+pub(super) fn finish_ready(items: &ItemSource<ConfigMap>) -> Vec<String> {
     let mut lines = Vec::new();
     while let NextItem::Item(item) = items.next_item() {
         lines.push(finish(item));
@@ -32,8 +32,8 @@ fn finish_ready(items: &ItemSource<ConfigMap>) -> Vec<String> {
     lines
 }
 
-fn save_now(served: &Served) -> Saved<ConfigMap> {
-    let (_factory, maps) = synced_informer(served);
+pub(super) fn save_now(served: &Served) -> Saved<ConfigMap> {
+    let (_factory, maps) = saving_informer(served);
     block_on(maps.drain_and_save(LONG)).unwrap()
 }
 
@@ -58,7 +58,7 @@ fn items_report_the_deletion_of_each_saved_object() {
         put(&served, "web/recreated", "2");
 
         let factory = factory(&served);
-        let maps = factory.informer_with(InformerSpec::new().preloaded(saved));
+        let maps = factory.informer_with(saving_spec().preloaded(saved));
         let plain = maps.items(ItemOptions::default());
         let filtered = maps.items_filtered(ItemOptions::default(), |map| map.key().name() != "recreated");
         factory.start();
@@ -79,7 +79,7 @@ fn save_after_a_timed_out_drain_and_save_returns_the_state_at_the_seal() {
     on_runtime(|| {
         let served = serve();
         put(&served, "web/a", "1");
-        let (_factory, maps) = synced_informer(&served);
+        let (_factory, maps) = saving_informer(&served);
         let log = Log::default();
         let (registration, release) = blocked_handler(&maps, "audit", &log);
         log.wait_for(1);
@@ -102,7 +102,7 @@ fn save_after_a_completed_drain_and_save_has_the_objects_of_a_later_handler() {
     on_runtime(|| {
         let served = serve();
         put(&served, "web/a", "1");
-        let (_factory, maps) = synced_informer(&served);
+        let (_factory, maps) = saving_informer(&served);
         maps.handle(|_| {});
         block_on(maps.drain_and_save(LONG)).unwrap();
 
@@ -120,45 +120,25 @@ fn save_after_a_completed_drain_and_save_has_the_objects_of_a_later_handler() {
 }
 
 #[test]
-fn save_refuses_a_handler_that_was_added_after_a_timed_out_drain_and_save() {
+fn save_serves_a_handler_that_was_added_and_removed_after_a_timed_out_drain_and_save() {
     on_runtime(|| {
         let served = serve();
         put(&served, "web/a", "1");
-        let (_factory, maps) = synced_informer(&served);
+        let (_factory, maps) = saving_informer(&served);
         let (_, release) = blocked_handler(&maps, "audit", &Log::default());
         time_out_drain_and_save(&maps);
         delete_from_cache(&served, &maps, "web/a");
         drop(release);
 
-        let late = maps.handle_with(HandlerOptions::named("late"), |_| {});
-        let error = block_on(maps.drain_and_save(LONG)).unwrap_err();
-        assert!(matches!(&error, Error::InvalidSpec(text) if text.contains("handler late was added")), "{error}");
+        let log = Log::default();
+        let late = maps.handle(log.handler());
+        put(&served, "web/b", "1");
+        log.wait_for(1);
         late.remove();
-        assert_eq!(block_on(maps.drain_and_save(LONG)).unwrap().objects().len(), 1);
+        delete_from_cache(&served, &maps, "web/b");
 
-        // The program has received that state, so a new handler starts over.
-        maps.handle(|_| {});
-        assert_eq!(block_on(maps.save(LONG)).unwrap().objects().len(), 0);
-    });
-}
-
-#[test]
-fn save_warns_if_a_handler_that_is_still_draining_has_missed_a_deletion() {
-    on_runtime(|| {
-        let warnings = || warnings_with("deletion handler still-draining may not").len();
-        assert_eq!(warnings(), 0);
-        let served = serve();
-        put(&served, "web/a", "1");
-        let (_factory, maps) = synced_informer(&served);
-        let (registration, _release) = blocked_handler(&maps, "still-draining", &Log::default());
-        assert!(!thread::spawn(move || registration.drain(Duration::ZERO).unwrap()).join().unwrap());
-        delete_from_cache(&served, &maps, "web/a");
-
-        eventually(
-            "the driver has taken a state",
-            || matches!(block_on(maps.save(BRIEFLY)), Err(Error::NotSaved { handlers, .. }) if !handlers.is_empty()),
-        );
-        assert_eq!(warnings(), 1);
+        let saved = block_on(maps.drain_and_save(LONG)).unwrap();
+        assert_eq!(next_run(&served, saved), ["*web/a=1", "?web/a=1", "*web/b=1", "?web/b=1"]);
     });
 }
 
@@ -167,7 +147,7 @@ fn items_deliver_no_object_that_is_newer_than_the_state_of_drain_and_save() {
     on_runtime(|| {
         let served = serve();
         put(&served, "web/a", "1");
-        let (_factory, maps) = synced_informer(&served);
+        let (_factory, maps) = saving_informer(&served);
         let mut items = maps.items(ItemOptions::default());
         assert_eq!(finish(block_on(next_of(&mut items)).unwrap()), "web/a ->1");
         delete_from_cache(&served, &maps, "web/a");
@@ -185,7 +165,7 @@ fn items_report_a_deletion_that_overflow_has_cancelled_with_its_add() {
     on_runtime(|| {
         let served = serve();
         put(&served, "web/a", "1");
-        let (_factory, maps) = synced_informer(&served);
+        let (_factory, maps) = saving_informer(&served);
         let mut options = ItemOptions::default();
         options.handler.overflow = Overflow::Coalesce { limit: 1 };
         let mut items = maps.items(options);

@@ -1,11 +1,23 @@
 //! Saving a cache, so that this run or the next one reports each deletion.
 
-use super::adapter::{HandlerOptions, Informer, ItemOptions, Saved};
-use super::backlog::{blocked_handler, synced_informer};
+use super::adapter::{Informer, ItemOptions, Saved};
+use super::backlog::blocked_handler;
 use super::*;
 use informer_sim::Served;
 
 pub(super) const BRIEFLY: Duration = Duration::from_millis(50);
+
+pub(super) fn saving_spec() -> InformerSpec<ConfigMap> {
+    InformerSpec::new().schema("maps")
+}
+
+pub(super) fn saving_informer(served: &Served) -> (Factory, Informer<ConfigMap>) {
+    let factory = factory(served);
+    let maps = factory.informer_with(saving_spec());
+    factory.start();
+    block_on(factory.synced(LONG)).unwrap();
+    (factory, maps)
+}
 
 pub(super) fn delete_from_cache(served: &Served, maps: &Informer<ConfigMap>, key: &str) {
     delete(served, key);
@@ -16,7 +28,7 @@ pub(super) fn delete_from_cache(served: &Served, maps: &Informer<ConfigMap>, key
 pub(super) fn next_run(served: &Served, saved: Saved<ConfigMap>) -> Vec<String> {
     let factory = factory(served);
     let log = Log::default();
-    let registration = factory.informer_with(InformerSpec::new().preloaded(saved)).handle(log.handler());
+    let registration = factory.informer_with(saving_spec().preloaded(saved)).handle(log.handler());
     factory.start();
     assert!(handler_syncs(&registration));
     log.lines()
@@ -27,7 +39,7 @@ fn drain_and_save_leaves_a_later_deletion_to_the_next_run() {
     on_runtime(|| {
         let served = serve();
         put(&served, "web/a", "1");
-        let (_factory, maps) = synced_informer(&served);
+        let (_factory, maps) = saving_informer(&served);
         let log = Log::default();
         let registration = maps.handle(log.handler());
         let controller = Controller::new(maps.clone()).start(|_, _| reconcile!(Ok(Outcome::done())));
@@ -47,7 +59,7 @@ fn save_waits_until_each_handler_has_processed_a_deletion() {
     on_runtime(|| {
         let served = serve();
         put(&served, "web/a", "1");
-        let (factory, maps) = synced_informer(&served);
+        let (factory, maps) = saving_informer(&served);
         let log = Log::default();
         let (_, release) = blocked_handler(&maps, "audit", &log);
         log.wait_for(1);
@@ -73,7 +85,7 @@ fn save_waits_for_the_acknowledgement_of_an_item() {
     on_runtime(|| {
         let served = serve();
         put(&served, "web/a", "1");
-        let (_factory, maps) = synced_informer(&served);
+        let (_factory, maps) = saving_informer(&served);
         let mut items = maps.items(ItemOptions::default());
         let item = block_on(next_of(&mut items)).unwrap();
         let consumer = background!(wait!(next_of(&mut items)).is_none());
@@ -87,25 +99,17 @@ fn save_waits_for_the_acknowledgement_of_an_item() {
 }
 
 #[test]
-fn saved_warns_once_if_a_drained_handler_has_missed_a_deletion() {
+fn saving_without_a_schema_is_refused() {
     on_runtime(|| {
-        let warnings = || warnings_with("deletion handler drained-early may not").len();
-        assert_eq!(warnings(), 0);
         let served = serve();
-        put(&served, "web/a", "1");
-        put(&served, "web/b", "1");
-        let (factory, maps) = synced_informer(&served);
-        let registration = maps.handle_with(HandlerOptions::named("drained-early"), |_| {});
-        assert!(handler_syncs(&registration));
-        delete_from_cache(&served, &maps, "web/a");
-        assert!(drain(&registration));
-        maps.saved().unwrap();
-        assert_eq!(warnings(), 0, "it has processed that deletion");
-
-        delete_from_cache(&served, &maps, "web/b");
-        block_on(factory.stop(LONG)).unwrap();
-        maps.saved().unwrap();
-        maps.saved().unwrap();
-        assert_eq!(warnings(), 1);
+        let (_factory, maps) = super::backlog::synced_informer(&served);
+        for result in [block_on(maps.save(LONG)), block_on(maps.drain_and_save(LONG))] {
+            assert!(
+                matches!(&result, Err(Error::InvalidSpec(text)) if text.contains("call schema(name)")),
+                "{result:?}"
+            );
+        }
+        let panic = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| maps.saved())).unwrap_err();
+        assert!(panic.downcast_ref::<String>().unwrap().contains("call schema(name)"));
     });
 }

@@ -628,7 +628,8 @@ fn claimed_notifications_are_not_delivered_after_removal() {
 fn handler_that_falls_behind_within_a_batch_sees_an_unbroken_chain() {
     for taken in 0..70 {
         let (_factory, informer, feeder) = fed();
-        let (registration, mut handler) = informer.channel(HandlerOptions::default());
+        let (registration, mut handler) =
+            informer.channel(HandlerOptions::default().with_overflow(Overflow::Coalesce { limit: 1_024 }));
         feeder.list([light("a", 1)], at("1")).unwrap();
         feeder.apply_all((2..200).map(|version| applied("a", version))).unwrap();
         let mut last = 0;

@@ -287,7 +287,7 @@ fn filtered_item_never_holds_a_non_matching_or_uncached_object() {
     a.retry("the cloud does not answer");
     let mut rest = acknowledge_all(&source);
     rest.sort();
-    assert_eq!(rest, ["a 5>-", "a 5>5", "c ->5"], "b is gone, and was never delivered");
+    assert_eq!(rest, ["a 5>-", "a 5>5", "b 5>-", "c ->5"], "b is delivered only as gone");
     assert_eq!(source.waiting(), 0);
 }
 
@@ -356,12 +356,13 @@ fn unacknowledged_item_is_counted_and_redelivered() {
 
 #[test]
 fn deletion_carries_the_last_delivered_object_until_acknowledged() {
-    let (_factory, informer, mut driver) = start(&["a", "b"]);
+    let (_factory, informer, mut driver) = start(&["a"]);
     let source = items(&informer);
     driver.process(IoEvent::Tick);
     step(&source).unwrap().done();
     driver.watch("DELETED", "a", 6, "");
-    driver.watch("DELETED", "b", 7, "");
+    driver.watch("ADDED", "b", 7, "");
+    driver.watch("DELETED", "b", 8, "");
     let gone = step(&source).unwrap();
     assert_eq!((gone.object().is_none(), gone.last().unwrap().version().as_str()), (true, "5"));
     gone.retry("not yet");

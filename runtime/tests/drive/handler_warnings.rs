@@ -6,7 +6,7 @@ fn observed() -> (FactoryCore, Arc<Mutex<Vec<String>>>) {
     let lines = Arc::new(Mutex::new(Vec::new()));
     let log = Arc::clone(&lines);
     let options = FactoryOptions::observed(Arc::new(move |event| {
-        if matches!(event, Observed::SlowHandler { .. } | Observed::ObjectHidden { .. }) && !event.is_failure() {
+        if matches!(event, Observed::SlowHandler { .. } | Observed::HandlerOverflowed { .. }) {
             log.lock().push(event.to_string());
         }
     }));
@@ -35,24 +35,40 @@ fn slow_handler_is_reported_at_doubling_ages_and_a_working_or_idle_one_never() {
 }
 
 #[test]
-fn hidden_object_is_reported_once_for_each_handler() {
+fn overflow_is_reported_and_unhealthy_until_the_handler_has_caught_up() {
     let (factory, lines) = observed();
     let informer = factory.informer(spec()).unwrap();
-    let (late, _deliveries) =
-        informer.channel(HandlerOptions::named("late").with_overflow(Overflow::Coalesce { limit: 2 }));
-    let _complete = informer.channel(HandlerOptions::named("complete").with_overflow(Overflow::Unbounded));
+    let (registration, mut late) =
+        informer.channel(HandlerOptions::named("late").with_overflow(Overflow::Grow { limit: 4 }));
+    let _chosen = informer.channel(HandlerOptions::named("chosen").with_overflow(Overflow::Coalesce { limit: 1 }));
     let mut driver = TestDriver::take(&factory);
     driver.list(&["a"]);
-    driver.update(6..=19);
-    assert!(late.stats().merged > 0 && lines.lock().is_empty(), "merged updates hide no object");
+    driver.update(6..=9);
+    assert!(lines.lock().is_empty() && factory.health().is_healthy());
 
-    for (name, version) in [("b", 20), ("c", 22)] {
-        driver.watch("ADDED", name, version, "");
-        driver.watch("DELETED", name, version + 1, "");
-    }
-    assert_eq!(late.stats().hidden, 2);
-    let [line] = &lines.lock().clone()[..] else { panic!("expected one warning") };
-    assert!(line.starts_with("pods: handler late fell behind"), "{line}");
+    driver.update(10..=19);
+    let [line] = &lines.lock().clone()[..] else { panic!("expected one report") };
+    assert!(line.starts_with("pods: handler late is too far behind"), "{line}");
+    assert_eq!(factory.health().to_string(), "pods: handler late is too far behind, and misses changes");
+    assert_eq!(factory.health().informers[0].overflowed, ["late"]);
+
+    assert!(drain_events(&mut late).last().unwrap().starts_with("updated web/a@19"));
+    assert!(registration.stats().merged > 0);
+    assert!(factory.health().is_healthy());
+}
+
+#[test]
+fn relist_that_replaces_the_whole_cache_is_no_overflow() {
+    let (factory, lines) = observed();
+    let informer = factory.informer(spec()).unwrap();
+    let (registration, _deliveries) =
+        informer.channel(HandlerOptions::default().with_overflow(Overflow::Grow { limit: 1 }));
+    let mut driver = TestDriver::take(&factory);
+    driver.list(&["a", "b", "c"]);
+    driver.relist("20", &["d", "e", "f"].map(|name| object(name, "10", "")));
+    driver.watch("MODIFIED", "d", 21, "");
+    assert_eq!(registration.pending(), 7);
+    assert!(lines.lock().is_empty());
 }
 
 #[test]

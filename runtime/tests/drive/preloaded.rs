@@ -36,8 +36,9 @@ fn saved_state_is_readable_at_once_and_handlers_receive_the_difference() {
     let (_late, mut deliveries) = informer.channel(HandlerOptions::default());
     driver.process(IoEvent::Tick);
     let mut late = drain_events(&mut deliveries);
-    late[..3].sort();
-    assert_eq!(late, ["added web/a@3", "added web/b@10", "added web/d@11", "synced"]);
+    late[2..5].sort();
+    assert_eq!(late[..2], ["added web/c@5", "deleted web/c@5 (final state unknown)"]);
+    assert_eq!(late[2..], ["added web/a@3", "added web/b@10", "added web/d@11", "synced"]);
     driver.watch("DELETED", "a", 13, "");
     assert_eq!(drain_events(&mut deliveries), ["deleted web/a@13"]);
 }
@@ -83,13 +84,54 @@ fn unchanged_objects_are_not_decoded_or_transformed_again() {
         Ok(object)
     };
     let objects: Vec<_> = ["a", "b", "c"].iter().map(|name| object(name, "5", "")).collect();
-    let informer = factory.informer(spec().transform(transform).preloaded(saved(&objects, "9"))).unwrap();
+    let informer =
+        factory.informer(spec().transform(transform).schema("pods").preloaded(saved(&objects, "9"))).unwrap();
     let mut driver = TestDriver::take(&factory);
     driver.process(IoEvent::Start);
     let before = informer.lister().get(&key("a")).unwrap();
     driver.respond_to_list("12", &[object("a", "5", ""), object("b", "11", ""), object("c", "5", "")]);
     assert_eq!(decoded.load(Ordering::Relaxed), 1);
     assert!(Obj::ptr_eq(&before, &informer.lister().get(&key("a")).unwrap()));
+}
+
+#[test]
+fn saved_state_with_a_transform_requires_a_schema() {
+    let error = factory().informer(spec().transform(Ok).preloaded(saved(&[], "9"))).unwrap_err().to_string();
+    assert!(error.starts_with("cannot start pods from saved state") && error.contains("call schema(name)"), "{error}");
+}
+
+#[test]
+fn deleted_object_is_kept_only_if_the_informer_can_be_saved() {
+    for can_be_saved in [false, true] {
+        let factory = factory();
+        let tracked = spec().transform(|_| Ok(Arc::new(())));
+        let informer = factory.informer(if can_be_saved { tracked.schema("pods") } else { tracked }).unwrap();
+        let mut driver = TestDriver::take(&factory);
+        let consumer = informer.channel(HandlerOptions::default());
+        driver.list(&["a"]);
+        let object = Arc::downgrade(informer.lister().get(&key("a")).unwrap().value());
+        drop(consumer);
+        driver.watch("DELETED", "a", 6, "");
+        driver.drive.rest();
+        assert_eq!(object.upgrade().is_some(), can_be_saved);
+    }
+}
+
+#[test]
+fn deleted_object_is_released_without_a_save_once_the_handler_has_processed_it() {
+    let factory = factory();
+    let informer = factory.informer(spec().transform(|_| Ok(Arc::new(()))).schema("pods")).unwrap();
+    let (_registration, mut deliveries) = informer.channel(HandlerOptions::default());
+    let mut driver = TestDriver::take(&factory);
+    driver.list(&["a", "b"]);
+    let object = Arc::downgrade(informer.lister().get(&key("a")).unwrap().value());
+    driver.watch("DELETED", "a", 6, "");
+    drain_events(&mut deliveries);
+
+    driver.now = driver.now + Duration::from_secs(2);
+    driver.watch("MODIFIED", "b", 7, "");
+    driver.drive.rest();
+    assert!(object.upgrade().is_none());
 }
 
 #[test]
@@ -137,6 +179,7 @@ fn rolled_back_server_overrides_the_saved_state() {
 
 #[test]
 fn saved_state_round_trips_through_lines() {
+    let spec = || spec().schema("pods");
     let first = factory();
     let informer = first.informer(spec()).unwrap();
     assert!(informer.saved().is_none());

@@ -1,4 +1,4 @@
-//! A saved `Compact<T>` has only the fields of `T`, and the first list brings back the others.
+//! A saved object can lack fields, because its type has gained some or is a `Compact<T>`. The first list brings them back.
 
 use super::*;
 use informer_core::object::MetadataOnly;
@@ -42,7 +42,7 @@ fn node(pod: &Obj<Compact<Pod>>) -> Option<String> {
 }
 
 fn compact<T: Object>() -> InformerSpec<Compact<T>> {
-    InformerSpec::of(pods()).strategy(ListStrategy::Paged)
+    InformerSpec::of(pods()).strategy(ListStrategy::Paged).schema("pods")
 }
 
 fn scheduled(name: &str, version: &str) -> String {
@@ -72,23 +72,47 @@ fn preloaded<T: Object>(spec: InformerSpec<T>, file: &str) -> InformerSpec<T> {
 
 #[test]
 fn first_list_restores_the_fields_without_an_extra_event() {
-    let plain: fn() -> InformerSpec<Compact<Pod>> = compact;
-    for spec in [plain, || compact().schema("pods v1")] {
-        let file = save(spec(), &[scheduled("same", "3"), scheduled("changed", "4"), scheduled("gone", "5")]);
-        assert!(!file.contains("node-1"), "{file}");
+    let file = save(compact::<Pod>(), &[scheduled("same", "3"), scheduled("changed", "4"), scheduled("gone", "5")]);
+    assert!(!file.contains("node-1"), "{file}");
 
-        let (cache, events) = run(preloaded(spec(), &file), &[scheduled("same", "3"), scheduled("changed", "6")]);
-        assert_eq!(Vec::from_iter(cache.objects().iter().filter_map(node)), ["node-1", "node-1"]);
-        let expected = [
-            "added web/same@3",
-            "added web/changed@4",
-            "added web/gone@5",
-            "deleted web/gone@5 (final state unknown)",
-            "updated web/changed@6 (was 4)",
-            "synced",
-        ];
-        assert_eq!(events, expected);
+    let (cache, events) = run(preloaded(compact(), &file), &[scheduled("same", "3"), scheduled("changed", "6")]);
+    assert_eq!(Vec::from_iter(cache.objects().iter().filter_map(node)), ["node-1", "node-1"]);
+    let expected = [
+        "added web/same@3",
+        "added web/changed@4",
+        "added web/gone@5",
+        "deleted web/gone@5 (final state unknown)",
+        "updated web/changed@6 (was 4)",
+        "synced",
+    ];
+    assert_eq!(events, expected);
+}
+
+#[test]
+fn struct_that_has_gained_a_field_gets_it_from_the_first_list() {
+    #[derive(Serialize, Deserialize)]
+    struct Scheduled {
+        metadata: LossyObjectMeta,
+        spec: Option<serde_json::Value>,
     }
+
+    impl Object for Scheduled {
+        type Meta = LossyObjectMeta;
+        fn resource() -> Resource {
+            pods()
+        }
+        fn metadata(&self) -> &LossyObjectMeta {
+            &self.metadata
+        }
+    }
+
+    fn plain<T: Object>() -> InformerSpec<T> {
+        InformerSpec::of(pods()).strategy(ListStrategy::Paged).schema("pods")
+    }
+    let items = [scheduled("a", "3")];
+    let (cache, events) = run(preloaded(plain::<Scheduled>(), &save(plain::<Pod>(), &items)), &items);
+    assert_eq!(cache.objects()[0].spec, Some(serde_json::json!({"nodeName": "node-1"})));
+    assert_eq!(events, ["added web/a@3", "synced"]);
 }
 
 fn without_hashes(file: &str) -> String {
@@ -131,19 +155,4 @@ fn saved_result_of_a_transform_stays_without_an_update() {
     }
     check::<Pod>();
     check::<DynamicObject>();
-}
-
-#[test]
-fn object_that_lacks_nothing_is_not_decoded_again() {
-    fn is_kept<T: Object + Serialize>() -> bool {
-        let items = [scheduled("a", "3")];
-        let file = save(compact::<T>(), &items);
-        let saved = compact::<T>().read_saved(file.lines(), |json| Ok(serde_json::from_str(json)?)).unwrap();
-        let loaded = saved.objects()[0].clone();
-        let (cache, _) = run(compact().preloaded(saved), &items);
-        Obj::ptr_eq(&cache.objects()[0], &loaded)
-    }
-    assert!(is_kept::<DynamicObject>());
-    assert!(is_kept::<MetadataOnly<Pod>>());
-    assert!(!is_kept::<Pod>());
 }

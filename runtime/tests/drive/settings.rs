@@ -76,10 +76,11 @@ fn settings_without_effect_are_reported() {
 #[test]
 fn settings_that_an_existing_informer_cannot_adopt_are_reported() {
     let (factory, reports) = reporting();
-    let informer = factory.informer(spec()).unwrap();
+    let saving = || spec().schema("pods");
+    let informer = factory.informer(saving()).unwrap();
     let mut driver = TestDriver::take(&factory);
     driver.list(&["a"]);
-    factory.informer(spec().preloaded(informer.saved().unwrap()).preloaded(informer.saved().unwrap())).unwrap();
+    factory.informer(saving().preloaded(informer.saved().unwrap()).preloaded(informer.saved().unwrap())).unwrap();
     assert_reports(&reports(), &["earlier saved state is ignored", "keeps its own cache"]);
 
     let constant = |value: u8| spec().transform(move |_| Ok(value)).check_mutations(MutationCheck::by_hash());

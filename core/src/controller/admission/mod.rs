@@ -344,7 +344,12 @@ impl<W> Admission<W> {
 
     /// True if `key` only waits for its turn. A held key does not, although each of its events queues it for another check.
     pub fn awaits_worker(&self, controller: &Controller, key: &Key) -> bool {
-        is_queued(controller, key) && self.held.values().all(|keys| !keys.contains_key(key))
+        is_queued(controller, key) && !self.is_held(key)
+    }
+
+    /// True if `key` is held on its own, for any reason.
+    pub fn is_held(&self, key: &Key) -> bool {
+        self.held.values().any(|keys| keys.contains_key(key))
     }
 
     /// Takes the events since the last call.

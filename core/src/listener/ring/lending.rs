@@ -59,7 +59,11 @@ impl<T> Ring<T> {
                 let repeat = next_resync_update(&position.snapshot, &mut position.at)?;
                 Some(Walk::resync(position.snapshot.clone(), position.at, repeat))
             }
-            RingEntry::Batch { .. } | RingEntry::Change(_) | RingEntry::Synced | RingEntry::Nothing(_) => None,
+            RingEntry::Batch { .. }
+            | RingEntry::Change(_)
+            | RingEntry::History(_)
+            | RingEntry::Synced
+            | RingEntry::Nothing(_) => None,
         }
     }
 
@@ -92,7 +96,7 @@ impl<T> Ring<T> {
                 *at = place;
             }
             Some(RingEntry::Replay(position) | RingEntry::Resync(position)) => position.at = place,
-            Some(RingEntry::Change(_) | RingEntry::Synced | RingEntry::Nothing(_)) | None => {
+            Some(RingEntry::Change(_) | RingEntry::History(_) | RingEntry::Synced | RingEntry::Nothing(_)) | None => {
                 unreachable!("a borrowed first entry is a batch or a snapshot")
             }
         }

@@ -1,4 +1,4 @@
-//! Merges the changes of each key while a handler is behind, under [`Overflow::Coalesce`](super::Overflow::Coalesce).
+//! Merges the changes of each key while a handler is behind.
 //!
 //! ```text
 //! buffered:  a 1→2   b added   c 4→5        pushed: a 2→3, b deleted, d added
@@ -8,8 +8,17 @@
 //! This file finds a key's last entry through the *merge index*, `Ring::merging`, and [`join`] decides what the two
 //! changes become. `(b)` is a placeholder, because removing an entry would change the numbers of those behind it.
 //! Merging ends when the ring is empty.
+//!
+//! | Policy | Merges | A merged deletion is delivered |
+//! |---|---|---|
+//! | [`Overflow::Coalesce`] | All buffered changes | At its key's position |
+//! | [`Overflow::Grow`] | The changes past the limit | Before the other merged changes |
+//!
+//! Merging moves a key's later changes ahead of those of other keys. If a new Pod takes the address of a deleted one, a
+//! handler could then receive the deletion last, and erase the new Pod from its map of addresses. So `Grow` moves the
+//! deletions ahead too.
 
-use super::Ring;
+use super::{Overflow, Ring};
 use crate::event::Notification;
 use crate::listener::coalesce::{Joined, join};
 use crate::listener::entry::RingEntry;
@@ -40,6 +49,7 @@ impl<T> Ring<T> {
                 }
                 RingEntry::Resync(position) if !position.has_started() => drop(position),
                 RingEntry::Resync(_)
+                | RingEntry::History(_)
                 | RingEntry::Replay(_)
                 | RingEntry::Synced
                 | RingEntry::Change(_)
@@ -49,6 +59,14 @@ impl<T> Ring<T> {
             }
         }
         self.entries = entries;
+        // Nothing is merged into a change that counts as running.
+        self.merged_from = self.front_number + u64::from(self.first_counts_as_running());
+        self.index_entries();
+    }
+
+    /// Starts merging the changes that are pushed from now on. Those that are buffered stay as they are.
+    pub(super) fn begin_merging_at_end(&mut self) {
+        self.merged_from = self.front_number + self.entries.len() as u64;
         self.index_entries();
     }
 
@@ -58,8 +76,13 @@ impl<T> Ring<T> {
         let hash = self.hasher.hash_one(key);
         let last = self.merging.as_ref().expect("the ring is merging");
         let Some(number) = self.find_last(last, hash, key) else {
-            self.append(notification);
-            self.index_newest(hash, None);
+            if self.goes_first(&notification) {
+                self.buffered += 1;
+                self.deletions.push_back(notification);
+            } else {
+                self.append(notification);
+                self.index_newest(hash, None);
+            }
             return;
         };
 
@@ -67,6 +90,12 @@ impl<T> Ring<T> {
         // `Synced` only fills the position until the joined entry replaces it.
         let before = core::mem::replace(&mut self.entries[at], RingEntry::Synced);
         match join(before, notification) {
+            Joined::One(RingEntry::Change(deletion)) if self.goes_first(&deletion) => {
+                self.stats.merged += 1;
+                self.placeholders += 1;
+                self.entries[at] = RingEntry::Nothing(deletion.key().to_key());
+                self.deletions.push_back(deletion);
+            }
             Joined::One(joined) => {
                 self.stats.merged += 1;
                 if matches!(joined, RingEntry::Nothing(_)) {
@@ -97,11 +126,27 @@ impl<T> Ring<T> {
         }
     }
 
-    /// Builds the merge index from the buffered entries.
+    /// True if a merged change belongs in `Ring::deletions`.
+    fn goes_first(&self, change: &Notification<T>) -> bool {
+        matches!(self.overflow, Overflow::Grow { .. }) && matches!(change, Notification::Deleted { .. })
+    }
+
+    /// Takes the next of `Ring::deletions`, once the entries from before the merge are delivered.
+    pub(super) fn pop_merged_deletion(&mut self) -> Option<Notification<T>> {
+        if self.front_number < self.merged_from {
+            return None;
+        }
+        let deletion = self.deletions.pop_front()?;
+        self.buffered -= 1;
+        self.reset_if_caught_up();
+        Some(deletion)
+    }
+
+    /// Builds the merge index from the entries that accept changes.
     fn index_entries(&mut self) {
-        let mut last = Positions::with_capacity(self.entries.len());
-        // Skip a change that counts as running: nothing is merged into it.
-        for at in usize::from(self.first_counts_as_running())..self.entries.len() {
+        let first = self.merged_from.saturating_sub(self.front_number) as usize;
+        let mut last = Positions::with_capacity(self.entries.len() - first);
+        for at in first..self.entries.len() {
             let Some(key) = self.entries[at].key() else { continue };
             let number = self.front_number + at as u64;
             let hash = self.hasher.hash_one(key);

@@ -7,7 +7,7 @@
 //! - That list is requested at the saved version or later. Objects with an unchanged content hash are not decoded.
 //! - Once the list is complete, each handler receives the saved objects as initial adds, then the differences with
 //!   cause [`Relist`](crate::listener::Cause::Relist), and is then synced. Deletes have an unknown final state.
-//! - A handler added later receives the current state, as usual.
+//! - A handler added later receives the current state. The adapters also give it the deletions that the first list found.
 //!
 //! The format is JSON Lines: a header, then one line per object. The caller converts values to and from JSON; the key,
 //! uid and version are stored separately, so a transform may drop them. The header names the collection and the schema,
@@ -55,7 +55,9 @@
 //!
 //! [`InformerConfig::preloaded`]: crate::informer::InformerConfig::preloaded
 
+pub(crate) mod history;
 mod origin;
+pub(crate) mod unfinished;
 
 #[doc(hidden)]
 pub use origin::Origin;
@@ -85,7 +87,10 @@ pub struct Saved<T> {
     of: String,
     origin: Option<Origin>,
     schema: String,
+    /// The earlier objects, and then the cached ones.
     objects: Vec<Obj<T>>,
+    /// How many of `objects` the cache had deleted or replaced.
+    earlier: usize,
     version: Version,
 }
 
@@ -102,6 +107,10 @@ struct Header<'a> {
     #[serde(borrow)]
     resource_version: Cow<'a, str>,
     objects: usize,
+    /// How many of the objects are earlier ones. They come first, so a reader that ignores this field reports their
+    /// deletion too, and lets a cached object replace an earlier one of its key.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    earlier: Option<usize>,
     /// Absent in files of release 0.1.0, and in a state that no informer saved.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     origin: Option<Origin>,
@@ -139,11 +148,11 @@ impl<T> Saved<T> {
     /// namespace "web"`; an empty string turns that check off.
     pub fn new(of: &str, objects: impl IntoIterator<Item = Obj<T>>, version: Version) -> Self {
         let schema = type_name::<T>().to_string();
-        Saved { of: of.to_string(), origin: None, schema, objects: objects.into_iter().collect(), version }
+        Saved { of: of.to_string(), origin: None, schema, objects: objects.into_iter().collect(), earlier: 0, version }
     }
 
-    /// Sets the schema name, which defaults to the name of `T`. Change it whenever the type's fields or the transform
-    /// change, so that older files are rejected: the type name does not reflect such changes.
+    /// Sets the schema name, which defaults to the name of `T`. Change it when the saved values are no longer usable, as
+    /// after a change of the transform, so that older files are rejected.
     #[must_use]
     pub fn with_schema(mut self, schema: &str) -> Self {
         self.schema = schema.to_string();
@@ -171,7 +180,8 @@ impl<T> Saved<T> {
             Some(_) => {}
             None => SavedError::check_of(&self.of, of)?,
         }
-        if schema == type_name::<T>() && same_type_name(&self.schema, schema) {
+        // A state that was saved without a schema name stays usable when the program adds one.
+        if same_type_name(&self.schema, type_name::<T>()) {
             return Ok(());
         }
         SavedError::check_schema(&self.schema, schema)
@@ -195,6 +205,9 @@ impl<T> Saved<T> {
     }
 
     /// The objects.
+    ///
+    /// A state from `Informer::save` begins with the objects whose deletion a consumer has not finished, and then has
+    /// the cached ones. So a key can occur more than once, and its last object is the newest.
     pub fn objects(&self) -> &[Obj<T>] {
         &self.objects
     }
@@ -207,6 +220,19 @@ impl<T> Saved<T> {
     /// Returns the objects and the resource version.
     pub fn into_parts(self) -> (Vec<Obj<T>>, Version) {
         (self.objects, self.version)
+    }
+
+    /// Puts those of the `earlier` objects in front that the cached ones have replaced or lack.
+    pub(crate) fn with_earlier(mut self, earlier: Vec<Obj<T>>) -> Self {
+        let mut objects = history::missing_from(earlier, &self.objects);
+        self.earlier += objects.len();
+        objects.append(&mut self.objects);
+        Saved { objects, ..self }
+    }
+
+    /// Removes and returns the earlier objects.
+    pub(crate) fn take_earlier(&mut self) -> Vec<Obj<T>> {
+        self.objects.drain(..core::mem::take(&mut self.earlier)).collect()
     }
 
     /// Serializes the state as lines without line feeds. `json` serializes one value.
@@ -222,6 +248,7 @@ impl<T> Saved<T> {
             schema: Cow::Borrowed(&self.schema),
             resource_version: Cow::Borrowed(self.version.as_str()),
             objects: self.objects.len(),
+            earlier: (self.earlier > 0).then_some(self.earlier),
             origin: self.origin.clone(),
         };
         let header = serde_json::to_string(&header).map_err(|error| SavedError::at(1, error));
@@ -313,9 +340,16 @@ impl<T> Saved<T> {
             origin: header.origin,
             schema: header.schema.into_owned(),
             objects: Vec::new(),
+            earlier: header.earlier.unwrap_or(0),
             version: Version::new(&header.resource_version),
         };
+        if saved.earlier > header.objects {
+            return Err(SavedError::at(1, "the header counts more earlier objects than objects"));
+        }
         saved.check(of, origin, schema)?;
+
+        // The hashes of a state without a schema name stay valid while the type has the same path.
+        let hashed_schema = if saved.schema == type_name::<T>() { type_name::<T>() } else { schema };
         let mut objects = Vec::new();
         for (at, line) in lines.enumerate() {
             let at = at + 2;
@@ -326,7 +360,7 @@ impl<T> Saved<T> {
             let value = build(read.object.get())
                 .map_err(|error| SavedError::at(at, BadItem::new(Some(key.clone()), version.clone(), error)))?;
             let hash = match read.content_hash.and_then(|hex| u64::from_str_radix(&hex, 16).ok()) {
-                Some(masked) => ContentHash::from_bits(masked ^ mask(schema, read.object)),
+                Some(masked) => ContentHash::from_bits(masked ^ mask(hashed_schema, read.object)),
                 // Matches if the object was saved exactly as the server sends it.
                 None => origin.and_then(|origin| ContentHash::of_json(read.object.get(), &origin.version)),
             };
@@ -463,6 +497,35 @@ mod tests {
         let again = read("numbers", &lines).unwrap();
         assert_eq!(format!("{:?} {:?}", again, again.objects()), format!("{:?} {:?}", saved(), saved().objects()));
         assert_eq!(again.objects().iter().map(|object| **object).collect::<Vec<_>>(), [7, 8]);
+    }
+
+    #[test]
+    fn earlier_objects_come_first_and_round_trip() {
+        let deleted = Obj::new(Key::new("web", "b"), Uid::new("deleted"), Version::new("3"), 3);
+        let saved = saved().with_earlier(Vec::from([deleted]));
+        let mut lines: Vec<String> = saved.lines(|value| Ok(value.to_string())).collect::<Result<_, _>>().unwrap();
+        assert!(lines[0].ends_with(r#""objects":3,"earlier":1}"#), "{}", lines[0]);
+
+        let mut again = read("numbers", &lines).unwrap();
+        assert_eq!(format!("{:?} {:?}", again.take_earlier(), again.objects()), "[web/b@3] [web/a@7, web/b@8]");
+
+        // A reader that does not know the field must end with the cached objects.
+        lines[0] = lines[0].replace("earlier", "unknown");
+        let (objects, version) = read("numbers", &lines).unwrap().into_parts();
+        let mut store = Store::new(1);
+        store.preload(objects, version);
+        assert_eq!(**store.get("web/b").unwrap(), 8);
+
+        lines[0] = lines[0].replace(r#""unknown":1"#, r#""earlier":4"#);
+        let error = read("numbers", &lines).unwrap_err().to_string();
+        assert_eq!(error, "line 1 of a saved state: the header counts more earlier objects than objects");
+    }
+
+    #[test]
+    fn state_without_a_schema_name_opens_under_any_name() {
+        let lines = lines();
+        let read = Saved::<u32>::read_as("numbers", "numbers-1", lines.iter().map(String::as_str), |_| Ok(0));
+        assert_eq!(read.unwrap().schema(), "numbers-1");
     }
 
     #[test]

@@ -64,7 +64,7 @@ macro_rules! informer_methods {
             use super::{Informer, $events, $items};
             use crate::{Error, HandlerOptions, InformerHandle, ItemOptions, Key, Lister, Notification, Obj, Registration, Saved, Seen, Version};
             use std::time::Duration;
-            use $crate::__private::{AfterSave, ConditionWait, SaveWait, SyncWait, enqueuing_handler};
+            use $crate::__private::{AfterSave, ConditionWait, SaveWait, SyncWait, enqueuing_handler, with_filter};
             use $crate::events::acked::ItemSource;
             use $crate::informer::ForAdapters;
             use std::fmt;
@@ -115,7 +115,7 @@ macro_rules! informer_methods {
                     keep: impl FnMut(&Obj<T>) -> bool + Send + Sync + 'static,
                     function: impl FnMut(&Notification<T>) + Send + 'static,
                 ) -> Registration {
-                    self.handle_with(options, filtered(keep, function))
+                    self.handle_with(with_filter(options), filtered(keep, function))
                 }
 
                 /// Returns the notifications that a handler would receive, as a stream or, on threads, a blocking iterator. It ends when the
@@ -281,7 +281,8 @@ macro_rules! informer_methods {
                 /// [`drain_and_save`](Self::drain_and_save) at shutdown.
                 ///
                 /// An `events` or `items` loop must keep running meanwhile, and `items` must have no key in flight or
-                /// delayed at some moment. It does not wait for controllers, or for a queue that your handler fills.
+                /// delayed at some moment. The call does not wait for a controller or the workers of `enqueue_to`. The state
+                /// [keeps the deleted objects](InformerHandle::saved) that they have not finished with.
                 ///
                 /// ```no_run
                 #[doc = $crate::doc_use!("DynamicObject, Error, Informer")]
@@ -298,8 +299,8 @@ macro_rules! informer_methods {
                 /// Keep the previous state after any of these.
                 ///
                 /// - [`Error::NotSaved`], with the handlers that are behind, after `timeout`.
-                /// - [`Error::InvalidSpec`] where [`saved`](InformerHandle::saved) returns `None`, or if a handler was
-                ///   added after a `drain_and_save` that timed out, and no save has succeeded since.
+                /// - [`Error::InvalidSpec`] if the spec has no [`schema`](crate::InformerSpec::schema), and where
+                ///   [`saved`](InformerHandle::saved) returns `None`.
                 /// - Those of [`synced`](Self::synced), and [`Error::Stopped`] after a stop.
                 #[doc(alias = "checkpoint")]
                 pub $($async)? fn save(&self, timeout: Duration) -> Result<Saved<T>, Error> {
@@ -372,7 +373,7 @@ macro_rules! async_informer {
     () => {
         use crate::{Error, EventStream, HandlerOptions, InformerHandle, ItemStream, Notification, Obj, Registration};
         use std::time::Duration;
-        use $crate::__private::ConditionWait;
+        use $crate::__private::{ConditionWait, with_filter};
         use $crate::events::acked::ItemSource;
         use $crate::events::filtered_async;
         use $crate::executor::AsyncFactory;
@@ -409,7 +410,7 @@ macro_rules! async_informer {
             }
 
             /// Adds a handler, before or after the start. It receives every cached object and then the changes, one at a
-            /// time and in order. If it falls behind, its pending changes are coalesced: see [`Overflow`](crate::Overflow).
+            /// time and in order. If it falls behind, its buffer grows up to a limit: see [`Overflow`](crate::Overflow).
             ///
             /// The handler runs on a pool of threads, so it may block. That delays nothing else until the pool
             /// (about 500 threads by default) is exhausted. A panic is counted and the notification is skipped.
@@ -486,7 +487,7 @@ macro_rules! async_informer {
                 F: FnMut(Notification<T>) -> Fut + Send + 'static,
                 Fut: Future<Output = ()> + Send + 'static,
             {
-                self.factory.spawn_async_handler(&self.handle, options, filtered_async(keep, function))
+                self.factory.spawn_async_handler(&self.handle, with_filter(options), filtered_async(keep, function))
             }
 
             fn start_handler(&self, registration: &Registration, handler: Box<dyn HandlerLoop>) {

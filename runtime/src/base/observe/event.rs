@@ -263,10 +263,10 @@ pub enum Observed<'a> {
         /// The time since the notification was delivered, short by up to 10 s.
         age: std::time::Duration,
     },
-    /// A handler that fell behind will never see an object, because its addition and its deletion were coalesced.
-    /// Reported once for each handler. It is logged as a warning, but is not a failure.
+    /// A handler has exceeded the limit of [`Overflow::Grow`](informer_core::listener::Overflow::Grow), the default. Until it
+    /// has caught up, its notifications are coalesced and its informer is unhealthy. It is logged as an error.
     #[non_exhaustive]
-    ObjectHidden {
+    HandlerOverflowed {
         /// The URL of the API server.
         server: &'a str,
         /// What its informer reads.
@@ -274,7 +274,7 @@ pub enum Observed<'a> {
         /// The handler's name.
         handler: &'a str,
     },
-    /// A cache was saved although a handler may not have processed a deletion, which the next run will not report.
+    /// A saved state lacks a deleted object, because handlers have left more deletions unfinished than an informer keeps.
     /// Reported once for each informer. It is logged as a warning, but is not a failure.
     #[non_exhaustive]
     SavedAhead {
@@ -364,12 +364,12 @@ impl Observed<'_> {
             | Observed::StatusRewritten { .. }
             | Observed::IndexUnreadable { .. }
             | Observed::HandlerStuck { .. }
+            | Observed::HandlerOverflowed { .. }
             | Observed::OwnerScope(_)
             | Observed::Ignored(_) => true,
             Observed::Election { event, .. } => event.is_failure(),
             Observed::Request(_)
             | Observed::SlowHandler { .. }
-            | Observed::ObjectHidden { .. }
             | Observed::SavedAhead { .. }
             | Observed::KeyHeld { .. }
             | Observed::HeldUp { .. }
@@ -493,15 +493,15 @@ impl Observed<'_> {
             Observed::SlowHandler { subject, handler, age, .. } => {
                 write!(f, "{subject}: handler {handler} has been busy with one notification for {} s", age.as_secs())
             }
-            Observed::ObjectHidden { subject, handler, .. } => write!(
+            Observed::HandlerOverflowed { subject, handler, .. } => write!(
                 f,
-                "{subject}: handler {handler} fell behind, and misses objects that are created and deleted meanwhile; \
-                 if it must see each one, use Overflow::Pause or Overflow::Unbounded"
+                "{subject}: handler {handler} is too far behind, and misses changes until it has caught up; make it \
+                 faster, or choose another Overflow"
             ),
             Observed::SavedAhead { subject, handler } => write!(
                 f,
-                "{subject}: the saved state lacks an object whose deletion handler {handler} may not have processed, \
-                 and the next run will not report it; use Informer::save or Informer::drain_and_save"
+                "{subject}: handler {handler} has left more deletions unfinished than the saved state keeps, so the next \
+                 run will not report some of them"
             ),
             Observed::KeyHeld { controller, key, api_version, cache } => {
                 write!(f, "controller of {controller}: {key} is held by the cache of {api_version} {cache}")

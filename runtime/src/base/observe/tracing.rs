@@ -33,9 +33,10 @@ pub(crate) fn observed(observed: &Observed<'_>) {
         | Observed::RolloutChanged { .. } => {
             catching_panic(|| tracing::info!(target: TARGET, "{observed}"));
         }
-        Observed::SlowHandler { server, .. }
-        | Observed::ObjectHidden { server, .. }
-        | Observed::HandlerStuck { server, .. } => {
+        Observed::HandlerOverflowed { server, .. } => {
+            catching_panic(|| tracing::error!(target: TARGET, server, "{observed}"));
+        }
+        Observed::SlowHandler { server, .. } | Observed::HandlerStuck { server, .. } => {
             catching_panic(|| tracing::warn!(target: TARGET, server, "{observed}"));
         }
         Observed::SavedAhead { .. } | Observed::KeyHeld { .. } => {

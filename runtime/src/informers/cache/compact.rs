@@ -137,12 +137,6 @@ impl<T: Object> Object for Compact<T> {
     const PROTOBUF: bool = T::PROTOBUF;
     const PROJECTION: Option<Projection> = T::PROJECTION;
 
-    fn is_saved_in_part() -> bool {
-        // A projection can leave out some of the metadata too.
-        let is_whole_metadata = T::is_metadata_only() && T::PROJECTION.is_none();
-        !is_whole_metadata && TypeId::of::<T>() != TypeId::of::<DynamicObject>()
-    }
-
     fn resource() -> Resource {
         T::resource()
     }
@@ -170,7 +164,7 @@ impl<T: Object> Object for Compact<T> {
     fn is_same(&self, other: &Self) -> bool {
         // `read` also sees the fields that `T` lacks.
         self.unpack().is_same(&other.unpack())
-            && (!Self::is_saved_in_part() || have_same_fields(&self.packed, &other.packed))
+            && (!can_lack_fields::<T>() || have_same_fields(&self.packed, &other.packed))
     }
 
     fn api_version_and_kind(&self) -> (String, String) {
@@ -225,4 +219,11 @@ impl Object for Header {
     fn metadata(&self) -> &LossyObjectMeta {
         &self.metadata
     }
+}
+
+/// True if a `T` can lack some of the fields that a `Compact<T>` holds.
+fn can_lack_fields<T: Object>() -> bool {
+    // A projection can leave out some of the metadata too.
+    let is_whole_metadata = T::is_metadata_only() && T::PROJECTION.is_none();
+    !is_whole_metadata && TypeId::of::<T>() != TypeId::of::<DynamicObject>()
 }

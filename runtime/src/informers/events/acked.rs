@@ -32,16 +32,17 @@ use crate::events::Filtering;
 use crate::guard::lock_order::{self, Held, Level};
 use crate::guard::{self, Quiet};
 use crate::guard::{drop_catching_panic, drop_each};
-use crate::handler::{Channel, DeferredDrop, Deliveries, HandlerOptions, Lent, Next, OnSynced, Registration, Seal};
+use crate::handler::{
+    Channel, DeferredDrop, Deliveries, HandlerOptions, Lent, Next, OnSynced, OwnQueue, Registration, Seal,
+};
 use crate::informer::namespaces::NamespaceSet;
 use crate::informer::{ForAdapters, InformerHandle};
-use crate::observe::{HandlerCall, Observed, Observer, notify_observer};
-use crate::sync::atomic::Ordering;
+use crate::observe::{Observed, Observer, notify_observer};
 use crate::sync::{Arc, Mutex, MutexGuard, Signal, deadline};
-use informer_core::__private::acked::{enqueue_hidden_deletions, tell_preloaded};
+use informer_core::__private::acked::{enqueue_hidden_deletions, is_unfinished, objects_of_item};
 use informer_core::controller::acked::{Acknowledged, Given};
 use informer_core::controller::{Counts, Verdict};
-use informer_core::listener::Notification;
+use informer_core::listener::{DEFAULT_LIMIT, Notification, Overflow};
 use informer_core::queue::{Limiter, QueueConfig};
 use informer_core::{Key, Obj};
 use std::borrow::Cow;
@@ -50,20 +51,28 @@ use std::fmt;
 use std::time::{Duration, Instant};
 
 /// The settings of an acknowledged stream.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct ItemOptions {
     /// The handler's options. [`on_synced`](HandlerOptions::on_synced) is called by the consumer that acknowledges the
-    /// last key of the initial state.
+    /// last key of the initial state. The default overflow policy is [`Overflow::Coalesce`], because an item has only its
+    /// key's newest state in any case.
     pub handler: HandlerOptions,
     /// The delays before retries. The default is the same as a controller's.
     pub limiter: Limiter,
 }
 
+impl Default for ItemOptions {
+    fn default() -> Self {
+        ItemOptions::named("")
+    }
+}
+
 impl ItemOptions {
     /// Creates the default options with a name.
     pub fn named(name: &str) -> Self {
-        ItemOptions { handler: HandlerOptions::named(name), ..ItemOptions::default() }
+        let handler = HandlerOptions::named(name).with_overflow(Overflow::Coalesce { limit: DEFAULT_LIMIT });
+        ItemOptions { handler, limiter: Limiter::default() }
     }
 
     /// Sets the delays before retries.
@@ -76,7 +85,7 @@ impl ItemOptions {
 
 /// The state that consumers and items share.
 struct Shared<T> {
-    machine: Mutex<Acknowledged<T>>,
+    machine: Arc<Mutex<Acknowledged<T>>>,
     /// Locked first, and held during the whole search for an item.
     filter: Option<Mutex<Filtering<T>>>,
     /// Locked before `machine`, so that deliveries reach the machine in order.
@@ -149,13 +158,18 @@ impl<T: Send + Sync + 'static> ItemSource<T> {
     }
 
     fn with_filter(informer: &InformerHandle<T>, options: ItemOptions, filter: Option<Mutex<Filtering<T>>>) -> Self {
-        let ItemOptions { handler, limiter } = options;
+        let ItemOptions { mut handler, limiter } = options;
+        let machine = Arc::new(Mutex::new(Acknowledged::new(QueueConfig::new(random_seed()).limiter(limiter))));
+        let queue = Arc::clone(&machine);
+        handler.own_queue = Some(OwnQueue::Items(Arc::new(move |key| is_unfinished(&queue.lock(), key))));
+        handler.is_filtered = filter.is_some();
+
         let on_synced = handler.on_synced.clone().map(Quiet::new);
         let (registration, mut deliveries) = informer.channel(handler);
         deliveries.has_own_queue = true;
         deliveries.channel().mark_as_pulled();
         ItemSource(Arc::new(Owner(Arc::new(Shared {
-            machine: Mutex::new(Acknowledged::new(QueueConfig::new(random_seed()).limiter(limiter))),
+            machine,
             filter,
             channel: deliveries.channel(),
             deliveries: Mutex::new(deliveries),
@@ -200,11 +214,11 @@ impl<T: Send + Sync + 'static> ItemSource<T> {
             let mut was_idle = machine.waiting() == 0;
             let was_empty = matches!(next, Next::Empty(_));
             match next {
-                Next::Delivery(Lent::Notification(_)) => match filtered {
-                    Some(filtered) if shared.is_preloaded() => tell_preloaded(&mut machine, now, filtered),
-                    Some(filtered) => machine.tell(now, filtered),
-                    None => {}
-                },
+                Next::Delivery(Lent::Notification(_)) => {
+                    if let Some(filtered) = filtered {
+                        machine.tell(now, filtered);
+                    }
+                }
                 Next::Delivery(Lent::Synced) => machine.told_initial(),
                 Next::Empty(_) => {}
                 Next::Closed => {
@@ -229,6 +243,7 @@ impl<T: Send + Sync + 'static> ItemSource<T> {
                 enqueue_hidden_deletions(&mut machine, now, &is_cached);
                 was_idle &= machine.waiting() == waiting_before;
             }
+            shared.channel.shared.mark_queued(marks);
             let watched = Cell::new(true);
             let taken = machine.take(now, |key| {
                 // Checked on both sides of the read, because the namespace may be added or removed meanwhile.
@@ -319,10 +334,6 @@ impl<T: Send + Sync + 'static> Shared<T> {
 }
 
 impl<T> Shared<T> {
-    fn is_preloaded(&self) -> bool {
-        self.channel.shared.is_preloaded.load(Ordering::Acquire)
-    }
-
     /// Locks the filter, if there is one. Panics where waiting for that lock could deadlock.
     fn lock_filter(&self) -> Option<MutexGuard<'_, Filtering<T>>> {
         let filter = self.filter.as_ref()?;
@@ -346,8 +357,8 @@ impl<T> Shared<T> {
                 Cow::Owned(filtered) => owned.keep(filtered),
             }),
             Err(text) => {
-                let call = HandlerCall::of(notification);
-                self.channel.mark_panic(call, &text, |panic| notify_observer(self.observer.as_ref(), panic));
+                self.channel
+                    .mark_panic(Some(notification), &text, |panic| notify_observer(self.observer.as_ref(), panic));
                 None
             }
         }
@@ -355,7 +366,7 @@ impl<T> Shared<T> {
 
     fn acknowledge(&self, given: Given<T>, verdict: Verdict) {
         // These may be the last handles. Keep them, so that the user's destructors do not run under the lock.
-        let objects = [given.object().cloned(), given.last().cloned()];
+        let objects = objects_of_item(&given);
         let mut machine = self.machine.lock();
         let finished = machine.answer(self.clock.now(), given, verdict);
         let ready = machine.ready() > 0;
@@ -419,14 +430,12 @@ impl<T> Item<T> {
     }
 
     /// The object that this stream last delivered for the key, which need not be its final state. Always set if the
-    /// object is gone, because deletions of undelivered objects are skipped.
+    /// object is gone. An object that is created and deleted before its first item gets none.
     ///
-    /// In a key's first item from a [preloaded](crate::informer::InformerSpec::preloaded) informer, it is the saved
-    /// object if that was deleted or replaced, and otherwise `None`.
+    /// In a key's first item, it is the object of the initial state or of the [saved
+    /// state](crate::informer::InformerSpec::preloaded) if that was deleted or replaced, and otherwise `None`.
     pub fn last(&self) -> Option<&Obj<T>> {
-        let last = self.given().last()?;
-        let is_new_to_this_run = self.is_initial() && self.object().is_some_and(|object| object.uid() == last.uid());
-        (!is_new_to_this_run).then_some(last)
+        self.given().last()
     }
 
     /// True for the first item of a key that belonged to the initial state; it may be gone by now.

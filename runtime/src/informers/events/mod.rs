@@ -106,7 +106,7 @@ impl<T: Send + Sync + 'static> Feed<T> {
     fn new(informer: &InformerHandle<T>, options: HandlerOptions, filter: Option<Filtering<T>>) -> Self {
         let on_synced = options.on_synced.clone().map(Quiet::new);
         let observer = informer.observer();
-        let (registration, deliveries) = informer.channel(options);
+        let (registration, deliveries) = informer.channel(HandlerOptions { is_filtered: filter.is_some(), ..options });
         deliveries.channel().mark_as_pulled();
         Feed {
             registration,

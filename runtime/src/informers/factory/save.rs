@@ -4,19 +4,16 @@
 //! wait for the sync ─► the driver copies the store, and adds a barrier to each ring ─► wait for the barriers
 //! ```
 //!
-//! `drain_and_save` also leaves a [`Seal`], which decides what a later save returns:
+//! The result also has the [kept objects](crate::handler::KeptObjects), whose deletion no barrier has waited for.
 //!
-//! | Since the seal | A later save |
-//! |---|---|
-//! | No handler was added | waits for the same barriers, and returns the state at the seal |
-//! | A handler was added, and a save has returned that state | takes a new state |
-//! | A handler was added, and no save has | fails, because neither state fits all handlers |
+//! `drain_and_save` leaves a [`Seal`]. Until another handler is attached, a later save waits for the same barriers, and
+//! returns the state at the seal.
 
 use super::FactoryCore;
 use super::waits::{SyncWait, Wait};
 use crate::error::Error;
 use crate::guard::{self, Quiet};
-use crate::handler::{Among, AnyChannel, Barrier, BarrierState, Seal};
+use crate::handler::{AnyChannel, Barrier, BarrierState, Seal};
 use crate::informer::{Command, InformerHandle};
 use crate::sync::{Arc, Mutex};
 use informer_core::store::Store;
@@ -36,23 +33,16 @@ pub struct SaveWait<T> {
     informer: InformerHandle<T>,
     after: AfterSave,
     /// `None` until the driver was sent the request.
-    reply: Option<Arc<Mutex<Option<Reply<T>>>>>,
+    reply: Option<Arc<Mutex<Option<Taken<T>>>>>,
     result: Option<Saved<T>>,
-}
-
-/// The driver's reply.
-enum Reply<T> {
-    Taken(Box<Taken<T>>),
-    /// The name of a handler that was added after the seal of a state that the program has not received.
-    AddedAfterSeal(String),
 }
 
 /// A state, and what to wait for before returning it.
 struct Taken<T> {
     saved: Quiet<Option<Saved<T>>>,
     barriers: Vec<Barrier>,
-    /// Set if the handlers are sealed at this state.
-    seal: Option<Arc<Seal>>,
+    /// Set if the handlers are sealed at this state. Their items are read from it, even if the informer drops it.
+    _seal: Option<Arc<Seal>>,
 }
 
 impl<T: Send + Sync + 'static> SaveWait<T> {
@@ -63,12 +53,11 @@ impl<T: Send + Sync + 'static> SaveWait<T> {
 
     /// Returns the state, after the wait is over.
     pub fn finish(self) -> Result<Saved<T>, Error> {
-        let subject = &self.informer.0.status.subject;
-        self.result.ok_or_else(|| {
-            Error::InvalidSpec(format!(
-                "cannot save {subject}: it watches several namespaces or a shard, or has no resource version"
-            ))
-        })
+        let Some(saved) = self.result else {
+            let subject = &self.informer.0.status.subject;
+            return Err(Error::InvalidSpec(format!("cannot save {subject}: it has no resource version")));
+        };
+        Ok(self.informer.add_kept_objects(saved))
     }
 
     fn send_request(&mut self, factory: &FactoryCore) {
@@ -89,25 +78,19 @@ fn take<T: Send + Sync + 'static>(
     informer: &InformerHandle<T>,
     handlers: &[Arc<dyn AnyChannel>],
     after: AfterSave,
-) -> Reply<T> {
-    let handlers: Vec<_> = handlers.iter().map(Arc::as_ref).filter(|handler| !handler.shared().is_source).collect();
-    let earlier = informer.0.seal.lock().clone();
-    if let Some(seal) = &earlier {
-        match handlers.iter().find(|handler| !seal.covers(**handler)) {
-            None => return Reply::Taken(Box::new(take_sealed(informer, seal))),
-            Some(added) if !seal.was_returned() => return Reply::AddedAfterSeal(added.name().to_string()),
-            Some(_) => {}
-        }
+) -> Taken<T> {
+    let seal = informer.0.seal.lock().clone();
+    if let Some(seal) = seal {
+        return take_sealed(informer, seal);
     }
-    let taken = take_current(informer, &handlers, after);
-    informer.0.seal.lock().clone_from(&taken.seal);
-    Reply::Taken(Box::new(taken))
+    let handlers: Vec<_> = handlers.iter().map(Arc::as_ref).filter(|handler| !handler.shared().is_source).collect();
+    take_current(informer, &handlers, after)
 }
 
-fn take_sealed<T: Send + Sync + 'static>(informer: &InformerHandle<T>, seal: &Arc<Seal>) -> Taken<T> {
+fn take_sealed<T: Send + Sync + 'static>(informer: &InformerHandle<T>, seal: Arc<Seal>) -> Taken<T> {
     let store = seal.store::<T>();
     let saved = informer.saved_of(&store.snapshot(), store.version().to_version());
-    Taken { saved: Quiet::new(Some(saved)), barriers: seal.barriers().to_vec(), seal: Some(Arc::clone(seal)) }
+    Taken { saved: Quiet::new(Some(saved)), barriers: seal.barriers().to_vec(), _seal: Some(seal) }
 }
 
 fn take_current<T: Send + Sync + 'static>(
@@ -115,7 +98,7 @@ fn take_current<T: Send + Sync + 'static>(
     handlers: &[&dyn AnyChannel],
     after: AfterSave,
 ) -> Taken<T> {
-    let saved = informer.saved_with_warning(Among::Drained);
+    let saved = informer.current_state();
     let mut barriers = Vec::new();
     if saved.is_some() {
         for handler in handlers {
@@ -124,7 +107,11 @@ fn take_current<T: Send + Sync + 'static>(
     }
     let seals = after == AfterSave::Drain && !barriers.is_empty();
     let seal = seals.then(|| Seal::apply(informer.read(Store::clone), handlers, barriers.clone()));
-    Taken { saved: Quiet::new(saved), barriers, seal }
+    if seals {
+        informer.0.seal.lock().clone_from(&seal);
+        informer.0.sweep_kept();
+    }
+    Taken { saved: Quiet::new(saved), barriers, _seal: seal }
 }
 
 impl<T: Send + Sync + 'static> Wait for SaveWait<T> {
@@ -133,6 +120,7 @@ impl<T: Send + Sync + 'static> Wait for SaveWait<T> {
     }
 
     fn poll(&mut self, factory: &FactoryCore, timed_out: bool) -> Result<bool, Error> {
+        self.informer.0.check_saving()?;
         if self.reply.is_none() && SyncWait::for_one(&self.informer).poll(factory, timed_out)? {
             self.send_request(factory);
         }
@@ -140,22 +128,12 @@ impl<T: Send + Sync + 'static> Wait for SaveWait<T> {
         let is_stopped = self.informer.is_stopped();
         let mut handlers = Vec::new();
         match &mut *reply.lock() {
-            Some(Reply::Taken(taken)) => {
+            Some(taken) => {
                 handlers = busy_handlers(&taken.barriers)?;
                 if handlers.is_empty() {
                     self.result = taken.saved.take();
-                    if let Some(seal) = &taken.seal {
-                        seal.mark_returned();
-                    }
                     return Ok(true);
                 }
-            }
-            Some(Reply::AddedAfterSeal(handler)) => {
-                return Err(Error::InvalidSpec(format!(
-                    "cannot save {}: handler {handler} was added after a drain_and_save that did not complete; \
-                     remove that handler and save again",
-                    self.informer.0.status.subject
-                )));
             }
             None if is_stopped => return Err(Error::Stopped),
             None => {}

@@ -26,6 +26,9 @@ pub(crate) trait AnyChannel: Any + Send + Sync {
     fn seal(&self);
     fn wake(&self);
     fn is_full(&self) -> bool;
+    /// True while the ring coalesces, because the handler has exceeded the limit of the default policy.
+    fn has_overflowed(&self) -> bool;
+    fn start_at(&self, position: u64);
     fn is_drained(&self) -> bool;
     fn disconnect(&self);
     fn close(&self);
@@ -107,6 +110,14 @@ impl<T: Send + Sync + 'static> AnyChannel for Channel<T> {
 
     fn is_full(&self) -> bool {
         Channel::is_full(self)
+    }
+
+    fn has_overflowed(&self) -> bool {
+        self.buffer.lock().ring.has_overflowed()
+    }
+
+    fn start_at(&self, position: u64) {
+        Channel::start_at(self, position);
     }
 
     fn is_drained(&self) -> bool {

@@ -2,6 +2,7 @@
 
 use crate::guard::Quiet;
 use crate::sync::Arc;
+use informer_core::Key;
 use informer_core::listener::{Overflow, Recreated};
 use informer_core::time::Duration;
 use std::fmt;
@@ -13,12 +14,12 @@ pub type OnSynced = Quiet<Arc<dyn Fn() + Send + Sync>>;
 ///
 /// ```
 /// # use informer_runtime::exports as informer_tokio;
-/// use informer_tokio::handlers::{HandlerOptions, Overflow};
+/// use informer_tokio::handlers::HandlerOptions;
 /// use std::time::Duration;
 ///
 /// // This handler receives every change, and all cached objects again once an hour.
 /// let hour = Duration::from_secs(3_600);
-/// let options = HandlerOptions::named("audit").with_overflow(Overflow::Unbounded).with_resync(hour);
+/// let options = HandlerOptions::named("audit").with_resync(hour);
 /// assert_eq!(options.resync, Some(hour));
 /// ```
 #[derive(Clone, Default)]
@@ -38,16 +39,43 @@ pub struct HandlerOptions {
     pub on_synced: Option<Arc<dyn Fn() + Send + Sync>>,
     /// The handler enqueues keys for a controller.
     pub(crate) is_source: bool,
+    /// The handler receives only the objects that pass a filter, so an update can be a deletion to it.
+    pub(crate) is_filtered: bool,
+    pub(crate) own_queue: Option<OwnQueue>,
     pub(crate) on_quarantine: Option<OnQuarantine>,
     pub(crate) on_left_out: Option<OnLeftOut>,
     pub(crate) on_install_change: Option<OnInstallChange>,
+}
+
+/// A queue to which a handler moves the keys of its notifications. A change is finished only when its key has left it.
+#[derive(Clone)]
+pub(crate) enum OwnQueue {
+    /// The queue of an acknowledged stream.
+    Items(IsUnfinished),
+    /// The queue of `enqueue_to` or of a controller.
+    Workers(IsUnfinished),
+}
+
+/// True if a key is waiting, in flight or failing. The driver calls it, so it must not run user code or block.
+type IsUnfinished = Arc<dyn Fn(&Key) -> bool + Send + Sync>;
+
+impl OwnQueue {
+    pub(super) fn is_unfinished(&self, key: &Key) -> bool {
+        let (OwnQueue::Items(is_unfinished) | OwnQueue::Workers(is_unfinished)) = self;
+        is_unfinished(key)
+    }
+}
+
+/// Returns the options for a handler that the caller wraps in a filter.
+pub fn with_filter(options: HandlerOptions) -> HandlerOptions {
+    HandlerOptions { is_filtered: true, ..options }
 }
 
 /// Called by the driver after a commit, so it must not run user code or block.
 pub(crate) type OnQuarantine = Arc<dyn Fn(&informer_core::store::QuarantineChange) + Send + Sync>;
 
 /// Like [`OnQuarantine`], for a watch event of an object that the filter leaves out.
-pub(crate) type OnLeftOut = Arc<dyn Fn(&informer_core::Key) + Send + Sync>;
+pub(crate) type OnLeftOut = Arc<dyn Fn(&Key) + Send + Sync>;
 
 /// Called by the driver when an optional resource has appeared or disappeared.
 pub(crate) type OnInstallChange = Arc<dyn Fn() + Send + Sync>;

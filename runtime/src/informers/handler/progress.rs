@@ -10,8 +10,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 pub(crate) struct Marks {
     /// The barriers before it.
     pub(super) barriers: u64,
-    /// How many of the informer's commits before it have deleted an object.
-    pub(super) deletions: u64,
+    /// The position of the last commit before it, as [`KeptObjects`](super::KeptObjects) counts. 0 without those.
+    pub(super) position: u64,
 }
 
 /// What a handler is doing, and what it has processed.
@@ -23,7 +23,7 @@ pub(super) struct HandlerProgress {
     /// The number of the delivery in progress, counted from 1. It is 0 while the handler waits for one.
     delivery: AtomicU64,
     barriers: AtomicU64,
-    deletions: AtomicU64,
+    position: AtomicU64,
 }
 
 impl HandlerProgress {
@@ -38,11 +38,11 @@ impl HandlerProgress {
 
     /// Records that everything before `marks` is processed. Returns true if that passes a barrier.
     pub(super) fn advance_to(&self, marks: Marks) -> bool {
-        self.deletions.fetch_max(marks.deletions, Ordering::AcqRel);
+        self.position.fetch_max(marks.position, Ordering::AcqRel);
         self.barriers.fetch_max(marks.barriers, Ordering::AcqRel) < marks.barriers
     }
 
     pub(super) fn processed(&self) -> Marks {
-        Marks { barriers: self.barriers.load(Ordering::Acquire), deletions: self.deletions.load(Ordering::Acquire) }
+        Marks { barriers: self.barriers.load(Ordering::Acquire), position: self.position.load(Ordering::Acquire) }
     }
 }

@@ -19,7 +19,7 @@ use super::channel::{Channel, Marker, Report};
 use super::options::OnSynced;
 use super::progress::Marks;
 use crate::guard::drop_each;
-use crate::observe::{HandlerCall, Observed};
+use crate::observe::Observed;
 use crate::sync::atomic::Ordering;
 use crate::sync::{Arc, Signal};
 use informer_core::listener::{self, Notification, Turn, Walk};
@@ -189,19 +189,19 @@ impl<T> Deliveries<T> {
                 self.cursor = Some(cursor);
                 Some(Found::Notification)
             }
-            Some(Turn::Synced) => match self.next_marker {
-                Marker::EndOfInitialState => {
-                    self.next_marker = Marker::Barrier;
-                    Some(Found::Synced)
+            Some(Turn::Synced) => {
+                self.taken.position = buffer.marker_positions.pop_front().unwrap_or(self.taken.position);
+                match std::mem::replace(&mut self.next_marker, Marker::Barrier) {
+                    Marker::EndOfInitialState => Some(Found::Synced),
+                    Marker::Barrier => {
+                        self.taken.barriers += 1;
+                        None
+                    }
                 }
-                Marker::Barrier => {
-                    self.taken.barriers += 1;
-                    None
-                }
-            },
+            }
             None => {
                 channel.shared.progress.set_delivery(None);
-                self.taken.deletions = buffer.pushed.deletions;
+                self.taken.position = buffer.pushed.position;
                 buffer.parked = true;
                 buffer.pushed_since_parked = 0;
                 // The generation is read under the lock, so the wait cannot miss the wakeup for a later push.
@@ -303,8 +303,7 @@ impl<T> Deliveries<T> {
     /// Counts a panic in the call for the [last delivery](Self::try_next), and passes it to `report`. That delivery is
     /// not repeated.
     pub fn mark_panic(&self, text: &str, report: impl FnOnce(&Observed<'_>)) {
-        let call = self.cursor.as_ref().map_or(HandlerCall::Synced, |cursor| HandlerCall::of(cursor.current()));
-        self.channel.mark_panic(call, text, report);
+        self.channel.mark_panic(self.cursor.as_ref().map(Walk::current), text, report);
     }
 }
 

@@ -24,7 +24,7 @@ type Remove = dyn Fn(HandlerId) + Send + Sync;
 /// /// Call it before `factory.stop`, which discards the backlog. In async code, use `drain_async`.
 /// fn finish(audit: &Registration) -> Result<(), Error> {
 ///     if !audit.drain(Duration::from_secs(5))? {
-///         eprintln!("the handler {} has not finished", audit.name());
+///         eprintln!("the handler {} has not processed every change", audit.name());
 ///     }
 ///     Ok(())
 /// }
@@ -90,8 +90,9 @@ impl Registration {
     /// so the call also ends on a busy informer. Call it before `stop`, which discards the backlog. An `events` or `items`
     /// loop must keep running meanwhile, and the backlog of `items` includes the keys that wait for a retry.
     ///
-    /// Returns false after `timeout`, or if the handler was closed first. After a timeout it completes its backlog
-    /// all the same, and is removed then. To save the cache for the next run, call `Informer::drain_and_save` instead.
+    /// Returns true if the handler has processed every notification. It returns false after `timeout`, if the handler was
+    /// closed first, or if the handler has ever [panicked](Self::panics). After a timeout the handler completes its
+    /// backlog all the same, and is removed then. To save the cache for the next run, call `Informer::drain_and_save` instead.
     ///
     /// See the example on [`Registration`].
     ///
@@ -113,7 +114,8 @@ impl Registration {
         }
     }
 
-    /// Waits until the handler has processed its backlog, and then removes it. Returns false if it was closed first.
+    /// Waits until the handler has processed its backlog, and then removes it. Returns false if it was closed first, or
+    /// has ever panicked.
     ///
     /// [`drain`](Self::drain) has the details. This has no timeout of its own, so wrap it in that of your runtime.
     #[cfg(feature = "async")]
@@ -130,7 +132,7 @@ impl Registration {
 
     /// The result of a drain, or `None` while the handler is working.
     fn poll_drain(&self) -> Option<bool> {
-        self.is_closed().then(|| self.shared.reached_end.load(Ordering::Acquire))
+        self.is_closed().then(|| self.shared.reached_end.load(Ordering::Acquire) && self.panics() == 0)
     }
 
     /// True once the handler [is closed](Self::is_closed), no call is running and no item is unacknowledged. Work that

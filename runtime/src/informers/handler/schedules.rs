@@ -48,7 +48,7 @@ fn channel_with(overflow: Overflow, room: Arc<Signal>) -> (Arc<Channel<u32>>, De
 
 /// Pushes a batch and wakes the handler, as a driver does before it waits.
 fn feed(channel: &Channel<u32>, batch: &Batch<u32>) -> Pushed {
-    let pushed = channel.push(batch, 0);
+    let pushed = channel.push(batch, CommitInfo::default());
     channel.wake();
     pushed
 }
@@ -78,7 +78,7 @@ fn pushed_notifications_are_delivered_once_and_in_order() {
         let (channel, mut deliveries) = channel();
         let driver = spawn(move || {
             assert_eq!(feed(&channel, &added([1])), Pushed::Kept);
-            assert_eq!(channel.push(&added([2, 3]), 0), Pushed::Kept);
+            assert_eq!(channel.push(&added([2, 3]), CommitInfo::default()), Pushed::Kept);
             assert_eq!(feed(&channel, &added([4])), Pushed::Kept);
         });
         let got: Vec<_> = (0..4).map(|_| next(&mut deliveries)).collect();
@@ -164,7 +164,7 @@ fn drain_returns_after_everything_before_the_seal_is_processed() {
         let registration = Registration::new(channel.clone(), Arc::new(move |_| closed.close()), None);
         let driver = spawn(move || {
             feed(&channel, &added([1, 2]));
-            channel.push(&added([3]), 0);
+            channel.push(&added([3]), CommitInfo::default());
             drain_requested.wait_past(0, None);
             channel.seal();
             feed(&channel, &added([4]));
@@ -231,8 +231,9 @@ fn disconnected_handler_receives_a_prefix() {
     check_sampled(|| {
         let (channel, mut deliveries) = channel_with(Overflow::Disconnect { limit: 1 }, Arc::default());
         let driver = spawn(move || {
-            let fallen =
-                [added([1, 2]), added([3]), added([4])].iter().any(|batch| feed(&channel, batch) == Pushed::Overflowed);
+            let fallen = [added([1, 2]), added([3]), added([4])]
+                .iter()
+                .any(|batch| feed(&channel, batch) == Pushed::Disconnected);
             if fallen {
                 channel.disconnect()
             } else {
@@ -401,7 +402,7 @@ fn detects_wake_before_push() {
         let (channel, mut deliveries) = channel();
         let driver = spawn(move || {
             channel.wake();
-            channel.push(&added([1]), 0);
+            channel.push(&added([1]), CommitInfo::default());
         });
         assert_eq!(next(&mut deliveries), Some(1));
         driver.join().unwrap();

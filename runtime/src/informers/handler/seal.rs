@@ -1,13 +1,12 @@
 //! [`Seal`]: the state at which `drain_and_save` has sealed the handlers' rings.
 //!
-//! The cache keeps changing, but those handlers receive no later change. Only this state lets the next run report what
-//! they have missed. So it outlives a call that times out, and their items are read from it.
+//! The cache keeps changing, but those handlers receive no later change. With this state, the next run reports each
+//! change that they have missed. So it outlives a call that times out, and their items are read from it.
 
 use super::any_channel::AnyChannel;
 use super::barrier::Barrier;
 use crate::guard::drop_each;
 use crate::sync::Arc;
-use crate::sync::atomic::{AtomicBool, Ordering};
 use informer_core::store::Store;
 use std::any::Any;
 
@@ -16,8 +15,6 @@ pub(crate) struct Seal {
     /// A [`StoreCopy`] of the informer's object type.
     store: Box<dyn Any + Send + Sync>,
     barriers: Vec<Barrier>,
-    /// A save has returned this state to the program.
-    was_returned: AtomicBool,
 }
 
 impl Seal {
@@ -28,7 +25,7 @@ impl Seal {
         barriers: Vec<Barrier>,
     ) -> Arc<Self> {
         let store = Box::new(StoreCopy(store));
-        let seal = Arc::new(Seal { store, barriers, was_returned: AtomicBool::new(false) });
+        let seal = Arc::new(Seal { store, barriers });
         for handler in handlers {
             *handler.shared().seal.lock() = Arc::downgrade(&seal);
             handler.seal();
@@ -43,19 +40,6 @@ impl Seal {
 
     pub(crate) fn barriers(&self) -> &[Barrier] {
         &self.barriers
-    }
-
-    /// False for a handler that was added later.
-    pub(crate) fn covers(&self, handler: &dyn AnyChannel) -> bool {
-        self.barriers.iter().any(|barrier| barrier.handler.id == handler.id())
-    }
-
-    pub(crate) fn mark_returned(&self) {
-        self.was_returned.store(true, Ordering::Release);
-    }
-
-    pub(crate) fn was_returned(&self) -> bool {
-        self.was_returned.load(Ordering::Acquire)
     }
 }
 

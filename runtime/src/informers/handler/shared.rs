@@ -25,9 +25,9 @@ pub(crate) struct HandlerShared {
     pub(super) name: String,
     /// The handler enqueues keys for a controller.
     pub(crate) is_source: bool,
+    /// The handler receives only the objects that pass a filter.
+    pub(crate) is_filtered: bool,
     pub(super) progress: HandlerProgress,
-    /// The adds of the initial state are the saved objects of an earlier run.
-    pub(crate) is_preloaded: AtomicBool,
     /// The handler has processed the initial state.
     pub(super) synced: AtomicBool,
     /// The ring accepts no further change or resync, because the handler is being drained.
@@ -57,8 +57,8 @@ impl HandlerShared {
             id,
             name: options.name.clone(),
             is_source: options.is_source,
+            is_filtered: options.is_filtered,
             progress: HandlerProgress::default(),
-            is_preloaded: AtomicBool::new(false),
             synced: AtomicBool::new(false),
             sealed: AtomicBool::new(false),
             seal: Mutex::new(Weak::new()),
@@ -82,6 +82,11 @@ impl HandlerShared {
         if self.progress.advance_to(marks) {
             self.notify_state_change();
         }
+    }
+
+    /// Records that the handler has moved everything before `marks` to its own queue. That passes no barrier.
+    pub(crate) fn mark_queued(&self, marks: Marks) {
+        self.progress.advance_to(Marks { barriers: 0, ..marks });
     }
 
     pub(super) fn panic_site(&self, resource: &str, call: &HandlerCall<'_>) -> PanicSite {

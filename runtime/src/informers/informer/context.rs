@@ -7,7 +7,7 @@ use super::rollbacks::SharedRollbacks;
 use super::status::Status;
 use super::wakeups::Wakeups;
 use crate::clock::{Clock, WallClock};
-use crate::handler::{Among, RunningHandlers};
+use crate::handler::RunningHandlers;
 use crate::informer::decode_pool::DecodePool;
 use crate::observe::panics::PanicLog;
 use crate::observe::trace::Trace;
@@ -82,15 +82,9 @@ impl FactoryShared {
         }
     }
 
-    /// Warns that coalescing has hidden an object from a handler.
-    pub(super) fn report_hidden_object(&self, informer: &Status, handler: &str) {
-        let event = Observed::ObjectHidden { server: &self.server, subject: &informer.subject, handler };
+    /// Reports that a handler has exceeded the limit of the default overflow policy.
+    pub(super) fn report_overflow(&self, informer: &Status, handler: &str) {
+        let event = Observed::HandlerOverflowed { server: &self.server, subject: &informer.subject, handler };
         informer.span.in_scope(|| self.observe(&event));
-    }
-
-    /// Warns if a state that is saved now may hide a deletion from a handler of the informer.
-    pub(super) fn report_unhandled_deletion(&self, informer: &Status, among: Among) {
-        let Some(handler) = informer.handlers.lock().take_unhandled_deletion(among) else { return };
-        self.observe(&Observed::SavedAhead { subject: &informer.subject, handler: &handler });
     }
 }

@@ -6,15 +6,13 @@ use crate::cache::own_writes::OwnWrites;
 use crate::clock::Clock;
 use crate::error::Error;
 use crate::guard::lock_order::{self, Held};
-use crate::handler::Among;
 use crate::observe::Observer;
 use crate::sync::Arc;
 use crate::sync::atomic::{AtomicU64, Ordering};
 use informer_core::__private::informer::has_label_index;
 use informer_core::reflector::{Failure, Phase};
-use informer_core::store::checkpoint::Saved;
-use informer_core::store::{IndexDef, IndexError, IndexValue, IndexValues, Snapshot, Store};
-use informer_core::{Obj, Object, Resource, Version};
+use informer_core::store::{IndexDef, IndexError, IndexValue, IndexValues, Store};
+use informer_core::{Obj, Object, Resource};
 use std::fmt;
 use std::time::Instant;
 
@@ -212,32 +210,6 @@ impl<T: Send + Sync + 'static> InformerHandle<T> {
     pub fn read<R>(&self, f: impl FnOnce(&Store<T>) -> R) -> R {
         let _store = lock_order::enter(Held::Store(Arc::clone(&self.0.status.subject)));
         self.0.store.read(f)
-    }
-
-    /// Returns the current cache, for [`InformerSpec::preloaded`](super::InformerSpec::preloaded) in a later run;
-    /// [`Saved::lines`] serializes it. `None` while the cache has no resource version, and for a multi-namespace
-    /// informer.
-    ///
-    /// The cache can be ahead of the handlers, and the next run does not report a deletion that this state already has.
-    /// That is logged as a warning. If your handlers act on deletions, use `Informer::save` or `Informer::drain_and_save`.
-    pub fn saved(&self) -> Option<Saved<T>> {
-        self.saved_with_warning(Among::All)
-    }
-
-    /// Returns the current cache, and warns if it is ahead of one of these handlers.
-    pub(crate) fn saved_with_warning(&self, among: Among) -> Option<Saved<T>> {
-        let (snapshot, version) = self.read(|store| (store.snapshot(), store.version().to_version()));
-        if version.is_empty() || self.0.namespaces.is_some() || self.0.shard.is_some() {
-            return None;
-        }
-        self.0.shared.report_unhandled_deletion(&self.0.status, among);
-        Some(self.saved_of(&snapshot, version))
-    }
-
-    /// Labels a state of this informer's cache with its origin and schema.
-    pub(crate) fn saved_of(&self, snapshot: &Snapshot<T>, version: Version) -> Saved<T> {
-        let saved = Saved::new("", snapshot.iter().cloned(), version);
-        saved.with_origin(self.0.scope.origin()).with_schema(&self.0.schema)
     }
 
     /// Lists and decodes every object again, and delivers each as an update. Use it after a conversion webhook has

@@ -55,6 +55,9 @@ pub struct InformerHealth {
     pub failure: Option<Failure>,
     /// Handlers and controller sources that are applying backpressure now.
     pub blocked_by: Vec<String>,
+    /// Handlers that have exceeded the limit of [`Overflow::Grow`](informer_core::listener::Overflow::Grow), and have not
+    /// caught up yet. They are missing changes.
+    pub overflowed: Vec<String>,
     /// Objects in the cache.
     pub objects: usize,
     /// Objects that could not be decoded.
@@ -67,9 +70,10 @@ pub struct InformerHealth {
 }
 
 impl InformerHealth {
-    /// True if the informer has synced, is running and is not degraded. Undecodable objects and backpressure do not count.
+    /// True if the informer has synced, is running and is not degraded, and no handler has [overflowed](Self::overflowed).
+    /// Undecodable objects and backpressure do not count.
     pub fn is_healthy(&self) -> bool {
-        self.synced && self.phase != Phase::Stopped && self.degraded_since.is_none()
+        self.synced && self.phase != Phase::Stopped && self.degraded_since.is_none() && self.overflowed.is_empty()
     }
 
     fn undecodable(&self) -> String {
@@ -85,6 +89,9 @@ impl fmt::Display for InformerHealth {
             _ if self.phase == Phase::Stopped => "stopped",
             _ if self.phase == Phase::Idle => "not started",
             Some(failure) => return failure.fmt(f),
+            None if self.degraded_since.is_none() && !self.overflowed.is_empty() => {
+                &format!("handler {} is too far behind, and misses changes", self.overflowed.join(", "))
+            }
             None if self.synced => "reconnecting",
             None => "not synced yet",
         };
@@ -110,6 +117,7 @@ impl Status {
             last_contact: instant(&self.health.last_contact, clock),
             failure,
             blocked_by: self.blockers(),
+            overflowed: self.overflowed_handlers(),
             objects,
             quarantined,
             lists: self.lists.load(Ordering::Relaxed),

@@ -260,6 +260,12 @@ impl Status {
         self.blocking_handlers.lock().iter().map(|blocker| blocker.name.clone()).collect()
     }
 
+    /// The names of the handlers whose ring has overflowed under the default policy.
+    pub(super) fn overflowed_handlers(&self) -> Vec<String> {
+        let channels = self.handlers.lock().channels();
+        channels.iter().filter(|channel| channel.has_overflowed()).map(|channel| channel.name().to_string()).collect()
+    }
+
     /// Describes the informer if it has not synced, or has died.
     pub(crate) fn lagging(&self) -> Option<Lagging> {
         (self.has_died() || !self.synced.load(Ordering::Acquire)).then(|| self.describe_lag())

@@ -7,9 +7,10 @@
 //! | Enters the quarantine later, changes there, or leaves it | `on_quarantine`, on the driver |
 
 use super::WorkQueue;
-use crate::handler::{HandlerLoop, HandlerOptions, NonBlocking, Registration};
+use crate::handler::{HandlerLoop, HandlerOptions, NonBlocking, OwnQueue, Registration};
 use crate::informer::{ForAdapters, InformerHandle};
 use crate::sync::Arc;
+use informer_core::__private::queue::{is_unfinished, remember_dropped_keys};
 use informer_core::Key;
 use informer_core::listener::Notification;
 
@@ -20,6 +21,10 @@ pub fn enqueuing_handler<T: Send + Sync + 'static>(
 ) -> (Registration, Box<dyn HandlerLoop>) {
     // Coalescing cancels an add against a delete, although a worker may have read the object between the two.
     let mut options = HandlerOptions::default().with_overflow(informer.backpressure());
+
+    if informer.0.kept.is_some() {
+        options.own_queue = Some(track_unfinished_keys(queue));
+    }
 
     let store = Arc::clone(&informer.0.store);
     let initial = queue.clone();
@@ -36,4 +41,11 @@ pub fn enqueuing_handler<T: Send + Sync + 'static>(
     let enqueue = move |event: &Notification<T>| changed.add(event.key().to_key());
     let (registration, handler) = informer.handler(options, enqueue);
     (registration, Box::new(NonBlocking(handler)))
+}
+
+/// Lets a saved state keep a deleted object until a worker has succeeded with its key.
+fn track_unfinished_keys(queue: &WorkQueue<Key>) -> OwnQueue {
+    remember_dropped_keys(&mut queue.0.state.lock().queue);
+    let queue = queue.clone();
+    OwnQueue::Workers(Arc::new(move |key| is_unfinished(&queue.0.state.lock().queue, key)))
 }

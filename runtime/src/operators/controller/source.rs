@@ -46,6 +46,7 @@ pub(super) fn primary<T: Object>(
     let context = context.with_role(SourceRole::Parents);
     let is_built_in = are_built_in(&predicates);
     let mut options = options(informer, &context);
+    options.own_queue = Some(context.own_queue());
 
     // The initial state has no notifications for the objects that do not decode.
     if reconcile_undecodable {

@@ -3,6 +3,7 @@
 use super::running::ControllerCore;
 use super::scope::is_same_collection;
 use super::trigger::Trigger;
+use crate::handler::OwnQueue;
 use crate::informer::AnyCache;
 use crate::observe::Observed;
 use crate::reconcile::state::OperatorState;
@@ -53,6 +54,18 @@ impl SourceContext {
 
     pub(super) fn with_role(self, role: SourceRole) -> Self {
         SourceContext { role, ..self }
+    }
+
+    /// Lets a saved state keep a deleted object until the controller has finished with its key. A stop drops retries, so
+    /// every key counts as unfinished from then on.
+    pub(super) fn own_queue(&self) -> OwnQueue {
+        let core = Arc::downgrade(&self.core);
+        OwnQueue::Workers(Arc::new(move |key| {
+            let Some(core) = core.upgrade() else { return true };
+            let state = core.state.lock();
+            let queue = state.dispatcher.queue();
+            queue.is_shutting_down() || queue.state(key).is_some() || state.admission.is_held(key)
+        }))
     }
 
     pub(super) fn enqueue(&self, keys: impl IntoIterator<Item = Key>, priority: Priority) {

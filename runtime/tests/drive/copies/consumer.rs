@@ -5,12 +5,16 @@ use informer_core::listener::{Notification, Overflow, Recreated};
 use informer_core::queue::Limiter;
 use informer_core::rng::Rng;
 use informer_core::time::Duration;
-use informer_core::{DynamicObject, Obj};
+use informer_core::{DynamicObject, Key, Obj};
+use informer_runtime::__private::{enqueuing_handler, with_filter};
+use informer_runtime::cache::lister::Lister;
 use informer_runtime::events::acked::{Item, ItemOptions, ItemSource, NextItem};
 use informer_runtime::events::{Events, filtered};
-use informer_runtime::handler::{HandlerLoop, HandlerOptions, Step};
+use informer_runtime::handler::{HandlerLoop, HandlerOptions, Registration, Step};
 use informer_runtime::informer::{ForAdapters, InformerHandle};
+use informer_runtime::workqueue::WorkQueue;
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
 /// The version of each object by uid. With names as keys, a recreation would hide a lost deletion.
@@ -18,6 +22,11 @@ pub(super) type Versions = BTreeMap<String, String>;
 
 pub(super) fn versions_of<'a>(pods: impl IntoIterator<Item = &'a Obj<DynamicObject>>) -> Versions {
     pods.into_iter().map(|pod| (pod.uid().to_string(), pod.version().to_string())).collect()
+}
+
+/// The version of each object by key, which is all that a worker knows of a deleted object.
+fn versions_by_key(pods: &[Obj<DynamicObject>]) -> Versions {
+    pods.iter().map(|pod| (pod.key().to_string(), pod.version().to_string())).collect()
 }
 
 /// What the user keeps outside the program, so it survives a restart.
@@ -37,6 +46,14 @@ impl Replica {
         let is_deletion = matches!(event, Notification::Deleted { .. });
         self.replace(event.old(), (!is_deletion).then(|| event.object()));
     }
+
+    fn reconcile(&self, key: &Key, pods: &Lister<DynamicObject>) {
+        let mut versions = self.0.lock().unwrap();
+        match pods.get(key) {
+            Some(pod) => versions.insert(key.to_string(), pod.version().to_string()),
+            None => versions.remove(&key.to_string()),
+        };
+    }
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -44,6 +61,7 @@ enum Way {
     Handler,
     Events,
     Items,
+    Queue,
 }
 
 /// A consumer's connection to the informer of one run.
@@ -51,6 +69,7 @@ enum Subscription {
     Handler(Box<dyn HandlerLoop>),
     Events(Box<Events<DynamicObject>>),
     Items { source: ItemSource<DynamicObject>, in_flight: Vec<Item<DynamicObject>> },
+    Queue { handler: Box<dyn HandlerLoop>, queue: WorkQueue<Key>, pods: Lister<DynamicObject> },
 }
 
 pub(super) struct Consumer {
@@ -58,47 +77,118 @@ pub(super) struct Consumer {
     is_filtered: bool,
     options: HandlerOptions,
     copy: Replica,
+    /// `None` after the consumer was dropped.
     subscription: Option<Subscription>,
+    registration: Option<Registration>,
+    /// Makes a handler panic on its next deletion.
+    is_poisoned: Arc<AtomicBool>,
+    /// Only the next run can correct the copy.
+    needs_restart: bool,
 }
 
 impl Consumer {
     /// Each way to consume, with and without a filter, and with random options.
     pub(super) fn all(rng: &mut Rng) -> Vec<Consumer> {
-        let mut consumers = Vec::new();
+        let mut consumers = vec![Consumer::new(Way::Queue, false, rng)];
         for way in [Way::Handler, Way::Events, Way::Items] {
             for is_filtered in [false, true] {
-                let overflow = match rng.below(5) {
-                    4 => Overflow::Unbounded,
-                    limit => Overflow::Coalesce { limit: limit as usize },
-                };
-                let recreated = if rng.below(2) == 0 { Recreated::Split } else { Recreated::Flagged };
-                let options = HandlerOptions::default().with_overflow(overflow).with_recreated(recreated);
-                consumers.push(Consumer { way, is_filtered, options, copy: Replica::default(), subscription: None });
+                consumers.push(Consumer::new(way, is_filtered, rng));
             }
+        }
+        // A consumer must not depend on the objects that are kept for another.
+        if rng.below(2) == 0 {
+            let index = rng.below(consumers.len() as u64) as usize;
+            consumers = vec![consumers.swap_remove(index)];
         }
         consumers
     }
 
-    pub(super) fn subscribe(&mut self, informer: &InformerHandle<DynamicObject>) {
-        let options = self.options.clone();
-        let copy = self.copy.clone();
-        let apply = move |event: &Notification<DynamicObject>| copy.apply(event);
-        let mut item_options = ItemOptions::default().limiter(Limiter::exponential(Duration::ZERO, Duration::ZERO));
-        item_options.handler = options.clone();
-        let items = |source| Subscription::Items { source, in_flight: Vec::new() };
-        self.subscription = Some(match (self.way, self.is_filtered) {
-            (Way::Handler, false) => Subscription::Handler(informer.handler(options, apply).1),
-            (Way::Handler, true) => Subscription::Handler(informer.handler(options, filtered(matches_filter, apply)).1),
-            (Way::Events, false) => Subscription::Events(Box::new(Events::new(informer, options))),
-            (Way::Events, true) => Subscription::Events(Box::new(Events::filtered(informer, options, matches_filter))),
-            (Way::Items, false) => items(ItemSource::new(informer, item_options)),
-            (Way::Items, true) => items(ItemSource::filtered(informer, item_options, matches_filter)),
-        });
+    fn new(way: Way, is_filtered: bool, rng: &mut Rng) -> Self {
+        let limit = rng.below(4) as usize;
+        let overflow = match rng.below(5) {
+            0 => Overflow::default(),
+            1 | 2 => Overflow::Grow { limit },
+            _ => Overflow::Coalesce { limit },
+        };
+        let recreated = if rng.below(2) == 0 { Recreated::Split } else { Recreated::Flagged };
+        Consumer {
+            way,
+            is_filtered,
+            options: HandlerOptions::default().with_overflow(overflow).with_recreated(recreated),
+            copy: Replica::default(),
+            subscription: None,
+            registration: None,
+            is_poisoned: Arc::default(),
+            needs_restart: false,
+        }
     }
 
-    /// Takes one notification or item, or acknowledges an item. Returns false if there is nothing to do.
+    pub(super) fn subscribe(&mut self, informer: &InformerHandle<DynamicObject>) {
+        self.needs_restart = false;
+        self.is_poisoned = Arc::default();
+        let options = self.options.clone();
+        let copy = self.copy.clone();
+        let is_poisoned = Arc::clone(&self.is_poisoned);
+        let apply = move |event: &Notification<DynamicObject>| {
+            if matches!(event, Notification::Deleted { .. }) && is_poisoned.swap(false, Ordering::Relaxed) {
+                // Unlike `panic!`, this prints nothing.
+                std::panic::resume_unwind(Box::new("on purpose"));
+            }
+            copy.apply(event);
+        };
+        let mut item_options = ItemOptions::default().limiter(Limiter::exponential(Duration::ZERO, Duration::ZERO));
+        item_options.handler = options.clone();
+
+        let handler = |(registration, handler)| (registration, Subscription::Handler(handler));
+        let events = |events: Events<_>| (events.registration().clone(), Subscription::Events(Box::new(events)));
+        let items = |source: ItemSource<_>| {
+            (source.registration().clone(), Subscription::Items { source, in_flight: Vec::new() })
+        };
+        let (registration, subscription) = match (self.way, self.is_filtered) {
+            (Way::Handler, false) => handler(informer.handler(options, apply)),
+            (Way::Handler, true) => handler(informer.handler(with_filter(options), filtered(matches_filter, apply))),
+            (Way::Events, false) => events(Events::new(informer, options)),
+            (Way::Events, true) => events(Events::filtered(informer, options, matches_filter)),
+            (Way::Items, false) => items(ItemSource::new(informer, item_options)),
+            (Way::Items, true) => items(ItemSource::filtered(informer, item_options, matches_filter)),
+            (Way::Queue, _) => {
+                let queue = WorkQueue::new();
+                let (registration, handler) = enqueuing_handler(informer, &queue);
+                (registration, Subscription::Queue { handler, queue, pods: informer.lister() })
+            }
+        };
+        self.registration = Some(registration);
+        self.subscription = Some(subscription);
+    }
+
+    /// Makes the consumer fail or leave in one of the ways that it has, and says how.
+    pub(super) fn disturb(&mut self, rng: &mut Rng) -> &'static str {
+        self.needs_restart = true;
+        match (&self.subscription, rng.below(3)) {
+            (Some(Subscription::Handler(_)), 0) => {
+                self.is_poisoned.store(true, Ordering::Relaxed);
+                "will panic on a deletion"
+            }
+            (Some(Subscription::Queue { queue, .. }), 0) => {
+                queue.shut_down();
+                "shuts its queue down"
+            }
+            (Some(_), 1) => {
+                self.registration.as_ref().unwrap().drain(Duration::ZERO).unwrap();
+                "begins to drain"
+            }
+            _ => {
+                self.registration.as_ref().unwrap().remove();
+                self.subscription = None;
+                "is dropped"
+            }
+        }
+    }
+
+    /// Takes one notification, item or key, or acknowledges an item. Returns false if there is nothing to do.
     pub(super) fn step(&mut self, rng: &mut Rng) -> bool {
-        match self.subscription.as_mut().expect("the consumer has subscribed") {
+        let Some(subscription) = &mut self.subscription else { return false };
+        match subscription {
             Subscription::Handler(handler) => handler.step() == Step::Delivered,
             Subscription::Events(events) => {
                 let Some(event) = events.next_within(Duration::ZERO) else { return false };
@@ -118,12 +208,33 @@ impl Consumer {
                 process(item, &self.copy, rng);
                 true
             }
+            Subscription::Queue { handler, queue, pods } => {
+                let has_enqueued = (queue.is_empty() || rng.below(2) == 0) && handler.step() == Step::Delivered;
+                if has_enqueued {
+                    return true;
+                }
+                let Some(key) = queue.try_get() else { return false };
+                if rng.below(4) == 0 {
+                    queue.add(Key::clone(&key))
+                } else {
+                    self.copy.reconcile(&key, pods)
+                }
+                true
+            }
         }
     }
 
     /// Fails unless the copy has exactly those of the `cached` objects that pass the consumer's filter.
     pub(super) fn compare_with(&self, cached: &[Obj<DynamicObject>]) -> Result<(), String> {
-        let expected = versions_of(cached.iter().filter(|pod| !self.is_filtered || matches_filter(pod)));
+        if self.needs_restart {
+            return Ok(());
+        }
+        let expected = match self.way {
+            Way::Queue => versions_by_key(cached),
+            Way::Handler | Way::Events | Way::Items => {
+                versions_of(cached.iter().filter(|pod| !self.is_filtered || matches_filter(pod)))
+            }
+        };
         let copy = self.copy.0.lock().unwrap();
         if *copy == expected { Ok(()) } else { Err(format!("{self} has {copy:?}, but the cache has {expected:?}")) }
     }

@@ -30,25 +30,29 @@ struct Run {
 }
 
 impl Run {
-    /// Starts an informer with these consumers, and responds to its first list.
-    fn start(server: &Server, consumers: &mut [Consumer], saved: Option<Saved<DynamicObject>>) -> Self {
+    /// Starts an informer with these consumers, and responds to its first list. Some are added only after that.
+    fn start(server: &Server, consumers: &mut [Consumer], saved: Option<Saved<DynamicObject>>, rng: &mut Rng) -> Self {
         let decode = |pod| if is_undecodable(&pod) { Err(DecodeError::new("on purpose")) } else { Ok(pod) };
         // Otherwise the backoff outgrows the time that passes in `relist`.
         let mut tuning = Tuning::default();
         tuning.backoff = Duration::from_millis(10);
         tuning.backoff_cap = Duration::from_millis(10);
-        let mut spec = spec().transform(decode).tuning(tuning);
+        let mut spec = spec().transform(decode).tuning(tuning).schema("pods");
         if let Some(saved) = saved {
             spec = spec.preloaded(saved);
         }
         let factory = factory();
         let informer = factory.informer(spec).unwrap();
-        for consumer in consumers {
+        let (early, late): (Vec<_>, Vec<_>) = consumers.iter_mut().partition(|_| rng.below(3) > 0);
+        for consumer in early {
             consumer.subscribe(&informer);
         }
         let mut driver = TestDriver::take(&factory);
         driver.process(IoEvent::Start);
         driver.respond_to_list(&server.version(), &server.list());
+        for consumer in late {
+            consumer.subscribe(&informer);
+        }
         Run { factory, informer, driver, has_outage: false }
     }
 
@@ -75,13 +79,16 @@ impl History {
         let mut rng = Rng::new(seed);
         let server = Server::new();
         let mut consumers = Consumer::all(&mut rng);
-        let run = Run::start(&server, &mut consumers, None);
+        let run = Run::start(&server, &mut consumers, None, &mut rng);
         History { rng, server, consumers, run, steps: Vec::new() }
     }
 
     /// After a failure, returns the steps and then what is wrong.
     pub(super) fn run(mut self) -> Result<(), Vec<String>> {
-        let result = (0..STEPS).try_for_each(|_| self.step()).and_then(|()| self.check());
+        let result = (0..STEPS).try_for_each(|_| self.step()).and_then(|()| {
+            self.restart_after_drain_and_save();
+            self.check()
+        });
         result.map_err(|failure| [self.steps, vec![failure]].concat())
     }
 
@@ -90,9 +97,18 @@ impl History {
             0 => return self.check(),
             1 => self.restart_after_save(),
             2 | 3 => self.restart_after_drain_and_save(),
+            4 => self.restart_after_saved(),
+            5..8 => self.disturb_consumer(),
             _ => self.ordinary_step(),
         }
         Ok(())
+    }
+
+    fn disturb_consumer(&mut self) {
+        let index = self.rng.below(self.consumers.len() as u64) as usize;
+        let consumer = &mut self.consumers[index];
+        let how = consumer.disturb(&mut self.rng);
+        self.steps.push(format!("{consumer} {how}"));
     }
 
     fn ordinary_step(&mut self) {
@@ -129,6 +145,12 @@ impl History {
                 consumer.step(&mut self.rng);
             }
         }
+    }
+
+    /// Restarts at once, whatever the consumers have processed.
+    fn restart_after_saved(&mut self) {
+        self.steps.push("saved".into());
+        self.restart(self.run.informer.saved().unwrap());
     }
 
     /// Restarts as soon as `save` returns. The cache does not change meanwhile, because no run would report the
@@ -177,18 +199,19 @@ impl History {
     }
 
     fn restart(&mut self, saved: Saved<DynamicObject>) {
-        self.steps.push(format!("the program stops, and has saved {:?}", versions_of(saved.objects())));
+        self.steps.push(format!("the program stops, and has saved {:?}", saved.objects()));
         self.run.has_outage = true;
         for _ in 0..self.rng.below(4) {
             self.change();
         }
         self.steps.push("the program starts".into());
-        self.run = Run::start(&self.server, &mut self.consumers, Some(saved));
+        self.run = Run::start(&self.server, &mut self.consumers, Some(saved), &mut self.rng);
     }
 
     /// Lets the cache and the consumers catch up, and compares them.
     fn check(&mut self) -> Result<(), String> {
         self.end_outage();
+        self.run.driver.process(IoEvent::Tick); // attaches the consumers that were added late
         self.steps.push("the consumers catch up".into());
         let cached: Vec<_> = self.run.informer.lister().list().iter().cloned().collect();
 

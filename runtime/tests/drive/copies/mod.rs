@@ -1,13 +1,17 @@
 //! Random histories in which each kind of consumer keeps its own copy of the objects, across restarts.
 //!
 //! ```text
-//! server ── watch, or a relist after an outage ──► informer ──► handler, events, items; filtered or not ──► copies
+//! server ── watch, or a relist after an outage ──► informer ──► handler, events, items, work queue ──► copies
 //!                                                   ▲   │
-//!                                                   └───┘ save or drain_and_save, and a restart
+//!                                                   └───┘ saved, save or drain_and_save, and a restart
 //! ```
 //!
-//! Objects are created, edited, deleted and recreated, and some do not decode. Consumers lag, overflow and retry.
-//! Whenever they have caught up, each copy must equal the cache, and the cache must have no deleted object.
+//! Objects are created, edited, deleted and recreated, and some do not decode. Consumers have filters, lag, overflow
+//! and retry, and some are added after the sync. Whenever they have caught up, each copy must equal the cache, and the
+//! cache must have no deleted object.
+//!
+//! A consumer can also panic on a deletion, or leave by a drop, a drain or the shutdown of its queue. Its copy must be
+//! right again after the next restart.
 //!
 //! The runtime's own code runs on one thread and without sockets, so a seed always gives the same history.
 //! `MODEL_SEEDS=START..END` selects the histories. A failure prints the shortest one that failed.

@@ -17,7 +17,7 @@ fn shards_of_one_factory_have_their_own_caches_and_load_no_state() {
         cluster.apply(&format!("{{apiVersion: v1, kind: ConfigMap, metadata: {{name: map-{n}}}}}")).unwrap();
     }
     let factory: Factory = cluster.factory().unwrap();
-    let all = factory.informer_with(maps());
+    let all = factory.informer_with(maps().schema("maps"));
     cluster.wait_idle(&factory).unwrap();
     let shard = |index| maps().shard(Shard::new(index, 2).unwrap());
     let shards = [0, 1].map(|index| factory.informer_with(shard(index).preloaded(all.saved().unwrap())));

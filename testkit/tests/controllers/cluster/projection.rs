@@ -38,6 +38,7 @@ fn projection_is_read_but_never_written_back(cluster: Cluster) {
     cluster.apply(SECRET).unwrap();
     let key = Key::new("default", "a");
     let factory: Factory = cluster.factory().unwrap();
+    let secret_types = || secret_types().schema("secrets");
     let secrets = factory.informer_with(secret_types());
     let by_type = secrets.index("type", |secret| secret.r#type.clone());
     cluster.wait_idle(&factory).unwrap();

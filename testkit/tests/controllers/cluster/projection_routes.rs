@@ -127,7 +127,7 @@ fn check_routes<P: Object + Serialize>(cluster: &Cluster, expected: Value) {
             }
         };
         let factory = Factory::with_options(client.clone(), FactoryOptions::observed(Arc::new(observer)));
-        let informer: Informer<P> = factory.informer_with(informer);
+        let informer: Informer<P> = factory.informer_with(informer.schema("routes"));
         let (sender, delivered) = mpsc::channel();
         informer.handle(move |event| _ = sender.send(event.object().clone()));
         factory.start();
@@ -142,7 +142,9 @@ fn check_routes<P: Object + Serialize>(cluster: &Cluster, expected: Value) {
 
         let saved = informer.saved().unwrap();
         let lines = Vec::from_iter(saved.lines(|object| Ok(serde_json::to_string(object)?)).map(Result::unwrap));
-        let read = spec::<P>().read_saved(lines.iter().map(String::as_str), |json| Ok(serde_json::from_str(json)?));
+        let read = spec::<P>()
+            .schema("routes")
+            .read_saved(lines.iter().map(String::as_str), |json| Ok(serde_json::from_str(json)?));
         check("saved", read.unwrap().objects().iter().find(|object| object.key() == key).unwrap());
         assert_eq!(warnings.try_recv().ok(), None);
     }
@@ -176,10 +178,8 @@ fn every_shape_has_one_value_by_every_route(cluster: Cluster) {
 
 fn preloaded_projection_gains_a_new_field_without_an_update(cluster: Cluster) {
     cluster.apply(OBJECTS).unwrap();
-    let plain: fn() -> InformerSpec<WithAddress> = spec;
-    for (spec, expected) in
-        [(plain, Some("10.1.2.3")), (|| spec().schema("pods-1"), None), (|| spec().transform(Ok), None)]
-    {
+    let plain: fn() -> InformerSpec<WithAddress> = || spec().schema("pods-1");
+    for (spec, expected) in [(plain, Some("10.1.2.3")), (|| spec().transform(Ok).schema("pods-1"), None)] {
         let first_run: Factory = cluster.factory().unwrap();
         let pods = first_run.informer_with(spec());
         cluster.wait_idle(&first_run).unwrap();

@@ -24,15 +24,13 @@ pub(super) struct Handlers {
     waiting: Vec<Arc<dyn AnyChannel>>,
     /// The handlers that receive each commit.
     attached: Vec<Arc<dyn AnyChannel>>,
-    /// How many commits have deleted an object.
-    deletions: u64,
     /// Notifications were pushed since the handlers were last woken.
     needs_wake: bool,
 }
 
 impl Handlers {
     pub(super) fn new(state: Arc<InformerState>) -> Self {
-        Handlers { state, waiting: Vec::new(), attached: Vec::new(), deletions: 0, needs_wake: false }
+        Handlers { state, waiting: Vec::new(), attached: Vec::new(), needs_wake: false }
     }
 
     pub(super) fn add(&mut self, channel: Arc<dyn AnyChannel>) {
@@ -66,7 +64,7 @@ impl Handlers {
         if let Some(at) = self.waiting.iter().position(|channel| channel.id() == id) {
             let channel = self.waiting.remove(at);
             if !channel.shared().is_source {
-                self.drop_returned_seal();
+                self.drop_seal();
             }
             begin(&*channel);
             self.state.status.handlers.lock().add(&channel);
@@ -75,8 +73,9 @@ impl Handlers {
     }
 
     /// Lets later saves take a new state. The one at the seal lacks what a new handler receives, even after its removal.
-    fn drop_returned_seal(&self) {
-        let seal = self.state.seal.lock().take_if(|seal| seal.was_returned());
+    /// The kept objects have the deletions that the sealed handlers miss.
+    fn drop_seal(&self) {
+        let seal = self.state.seal.lock().take();
         // Outside the lock, because this drops objects.
         drop(seal);
     }
@@ -93,6 +92,7 @@ impl Handlers {
         if let Some(channel) = self.find(id) {
             channel.seal();
         }
+        self.state.sweep_kept();
     }
 
     /// Closes the handler's channel and forgets it.
@@ -103,17 +103,10 @@ impl Handlers {
         }
         self.waiting.retain(|channel| channel.id() != id);
         self.attached.retain(|channel| channel.id() != id);
+        self.state.sweep_kept();
     }
 
-    /// Returns how many commits have deleted an object, including the current one if it `has_deletion`.
-    pub(super) fn count_deletions(&mut self, has_deletion: bool) -> u64 {
-        if has_deletion {
-            self.deletions = self.state.status.handlers.lock().count_deletion();
-        }
-        self.deletions
-    }
-
-    /// Calls `push` for each attached handler. Reports full rings to the machine, and disconnects overflowed ones.
+    /// Calls `push` for each attached handler. Reports full rings to the machine, and applies the other overflow policies.
     pub(super) fn deliver(
         &mut self,
         now: Time,
@@ -121,21 +114,21 @@ impl Handlers {
         push: &dyn Fn(&dyn AnyChannel) -> Pushed,
     ) {
         let InformerState { status, shared, .. } = &*self.state;
-        let mut overflowed = Vec::new();
+        let mut disconnected = Vec::new();
         for channel in &self.attached {
             match push(&**channel) {
                 Pushed::Kept => {}
-                Pushed::FirstHidden => shared.report_hidden_object(status, channel.name()),
+                Pushed::Overflowed => shared.report_overflow(status, channel.name()),
                 Pushed::Full => {
                     status.add_blocker(channel.id(), channel.name(), now);
                     machine.handle_control(now, ControlInput::Backlog { id: channel.id(), full: true });
                 }
-                Pushed::Overflowed => overflowed.push(Arc::clone(channel)),
+                Pushed::Disconnected => disconnected.push(Arc::clone(channel)),
             }
         }
         self.needs_wake = true;
 
-        for channel in overflowed {
+        for channel in disconnected {
             channel.disconnect();
             status.handlers.lock().remove(channel.id());
             status.span.in_scope(|| shared.observe(&Observed::HandlerDisconnected { handler: channel.name() }));

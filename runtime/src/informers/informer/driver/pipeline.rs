@@ -15,23 +15,22 @@ use super::handlers::Handlers;
 use crate::cache::mutation_detector::{BETWEEN_SLICES, Detector, SLICE};
 use crate::clock::random_seed;
 use crate::guard::{Quiet, drop_each};
+use crate::handler::{AnyChannel, CommitInfo};
 use crate::informer::decode_pool::Weight;
 use crate::informer::machine::Machine;
 use crate::informer::reclaim::Reclaimer;
 use crate::informer::{InformerSpec, Inner};
 use crate::sync::Arc;
 use crate::sync::atomic::Ordering;
-use informer_core::__private::decode::{
-    Filter, decode_as_parents, filter_mut, fresh_objects, is_saved_in_part, value_bytes,
-};
+use informer_core::__private::decode::{Filter, decode_as_parents, filter_mut, fresh_objects, value_bytes};
 use informer_core::__private::informer::{AnyMachine, ControlInput, changes_namespaces, left_out};
-use informer_core::__private::projection::{decode_unchanged_again, projection_of};
+use informer_core::__private::projection::decode_unchanged_again;
 use informer_core::decode::{Codec, DecodeJob};
 use informer_core::informer::manual::{Change, Fed};
 use informer_core::informer::{Input, Notice, Output};
-use informer_core::listener::{Batch, Notification};
+use informer_core::listener::Batch;
 use informer_core::reflector::Phase;
-use informer_core::store::Commit;
+use informer_core::store::{Commit, Snapshot};
 use informer_core::time::{Deadline, Time};
 use std::any::Any;
 
@@ -39,8 +38,8 @@ use std::any::Any;
 pub(super) struct Pipeline<T> {
     machine: Machine<T>,
     codec: Quiet<Codec<T>>,
-    /// The preloaded objects may lack fields, so the first list decodes them again even if their versions are
-    /// unchanged. A projection often gains fields and keeps its name, and a `Compact<T>` saves only the fields of `T`.
+    /// The first list decodes the preloaded objects again even if their versions are unchanged. Their type may have
+    /// gained fields, and a `Compact<T>` saves only the fields of `T`.
     distrusts_preloaded: bool,
     /// The store, and the other state that the informer's handles share.
     inner: Arc<Inner<T>>,
@@ -122,10 +121,8 @@ impl<T: Send + Sync + 'static> AnyPipeline for Pipeline<T> {
                 Output::Unwanted(objects) => drop_each(objects.into_iter()),
 
                 // One handler's initial state, resync or removal.
-                Output::Attach(id) => {
-                    handlers.attach(id, &|channel| channel.typed().replay(self.inner.store.snapshot()))
-                }
-                Output::Begin(id) => handlers.attach(id, &|channel| channel.typed().begin(self.inner.store.snapshot())),
+                Output::Attach(id) => handlers.attach(id, &|channel| channel.typed().replay(self.prepare(channel))),
+                Output::Begin(id) => handlers.attach(id, &|channel| channel.typed().begin(self.prepare(channel))),
                 Output::Complete(id) => handlers.complete(id),
                 Output::Resync(id) => {
                     if let Some(channel) = handlers.find(id) {
@@ -196,9 +193,7 @@ impl<T: Send + Sync + 'static> AnyPipeline for Pipeline<T> {
 impl<T: Send + Sync + 'static> Pipeline<T> {
     pub(super) fn new(spec: InformerSpec<T>, inner: Arc<Inner<T>>) -> Self {
         // A transform's result can hold what the server does not, such as the time of its first sight.
-        let caches_projection = projection_of(&spec.codec).is_some() && spec.transform.is_empty();
-        let may_lack_fields = (caches_projection && spec.schema.is_none()) || is_saved_in_part(&spec.codec);
-        let distrusts_preloaded = spec.config.preloaded.is_some() && may_lack_fields;
+        let distrusts_preloaded = spec.config.preloaded.is_some() && spec.transform.is_empty();
         let seed = inner.shared.fixed_seed.unwrap_or_else(random_seed);
         Pipeline {
             machine: Machine::new(spec.config, seed, inner.namespaces.clone()),
@@ -219,6 +214,17 @@ impl<T: Send + Sync + 'static> Pipeline<T> {
     pub(super) fn feed(&mut self, now: Time, fed: Fed<T>) {
         self.reclaimer.drop_passed(1);
         self.machine.handle(now, Input::Fed(fed));
+    }
+
+    /// Queues what precedes a handler's initial state, and returns that state.
+    fn prepare(&self, channel: &dyn AnyChannel) -> Snapshot<T> {
+        if let Some(kept) = &self.inner.kept {
+            if let Some(push_history) = self.inner.push_history.get() {
+                push_history(channel.typed(), &self.inner.store, kept);
+            }
+            channel.start_at(kept.position());
+        }
+        self.inner.store.snapshot()
     }
 
     /// Turns raw items into objects with their index values, and passes them back to the state machine.
@@ -274,7 +280,14 @@ impl<T: Send + Sync + 'static> Pipeline<T> {
         let may_be_reinstalled = is_list && self.may_be_reinstalled();
 
         // The store comes first, so that the cache is never older than a notification.
-        let mut committed = inner.store.commit(commit);
+        let mut info = CommitInfo::default();
+        let mut committed = inner.store.commit_and_record(commit, &mut |notifications, cached| {
+            // Each deleted object has a notification.
+            info.cached = cached + notifications.len();
+            if let Some(kept) = &inner.kept {
+                info.position = kept.record(notifications, is_list, info.cached);
+            }
+        });
         inner.status.notify_store_changed();
         if is_list {
             inner.status.count_list(changes_namespaces(&committed));
@@ -294,12 +307,15 @@ impl<T: Send + Sync + 'static> Pipeline<T> {
             // What a list has replaced is not kept for the next decode, which may be a long way off.
             let batch = Batch::from(std::mem::take(&mut committed.notifications));
             if !batch.is_empty() {
-                self.deliver(now, batch, handlers);
+                self.deliver(now, batch, info, handlers);
             }
         } else if let Some(batch) = self.reclaimer.make_batch(&mut committed.notifications) {
-            self.deliver(now, batch, handlers);
+            self.deliver(now, batch, info, handlers);
         }
 
+        if let Some(kept) = &self.inner.kept {
+            kept.sweep_if_due(now);
+        }
         if !committed.dropped.is_empty() {
             drop_each(std::mem::take(&mut committed.dropped).into_iter());
         }
@@ -307,10 +323,8 @@ impl<T: Send + Sync + 'static> Pipeline<T> {
     }
 
     /// Pushes the notifications of one commit to the ring of each handler. The rings share the batch.
-    fn deliver(&mut self, now: Time, batch: Batch<T>, handlers: &mut Handlers) {
-        let has_deletion = batch.iter().any(|notification| matches!(notification, Notification::Deleted { .. }));
-        let deletions = handlers.count_deletions(has_deletion);
-        handlers.deliver(now, self.machine.untyped_mut(), &|channel| channel.typed().push(&batch, deletions));
+    fn deliver(&mut self, now: Time, batch: Batch<T>, info: CommitInfo, handlers: &mut Handlers) {
+        handlers.deliver(now, self.machine.untyped_mut(), &|channel| channel.typed().push(&batch, info));
         // Frees the objects of a list if no handler holds the batch.
         drop_each(batch.into_objects());
     }

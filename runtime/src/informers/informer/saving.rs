@@ -1,0 +1,85 @@
+//! Builds the saved state of an informer. `SaveWait` in the factory also waits for the handlers.
+
+use super::handle::InformerHandle;
+use super::state::InformerState;
+use crate::error::Error;
+use crate::observe::Observed;
+use informer_core::__private::saved::with_earlier;
+use informer_core::Version;
+use informer_core::store::Snapshot;
+use informer_core::store::checkpoint::Saved;
+
+impl<T: Send + Sync + 'static> InformerHandle<T> {
+    /// Returns the current cache at once, for [`InformerSpec::preloaded`](super::InformerSpec::preloaded) in a later run;
+    /// [`Saved::lines`] serializes it. `None` while the cache has no resource version, and for a shard or a
+    /// multi-namespace informer.
+    ///
+    /// The state also has each deleted object that a consumer has not finished with, so that the next run reports the
+    /// deletion again. That run's listers do not show these objects. A deletion is unfinished in these cases:
+    ///
+    /// - A handler or an `events` loop has not processed it yet, or has panicked on it.
+    /// - Its key is waiting, in flight or failing in `items`, in the queue of `enqueue_to` or in a controller.
+    /// - The consumer was removed, drained or dropped before the deletion, and may have seen the object.
+    ///
+    /// A consumer with a filter also gets its deletion of an object that has stopped matching. For that, the informer keeps
+    /// the object's earlier version in the same way.
+    ///
+    /// The informer keeps at most 10,000 objects, or as many as the cache has had, for each running consumer, for all that
+    /// have ended, and for all panics. If that limit has dropped one, the next save logs a warning.
+    ///
+    /// # Panics
+    ///
+    /// If the spec has no [`schema`](super::InformerSpec::schema).
+    #[track_caller]
+    pub fn saved(&self) -> Option<Saved<T>> {
+        if self.0.is_partitioned() {
+            return None;
+        }
+        if let Err(error) = self.0.check_saving() {
+            panic!("{error}");
+        }
+        Some(self.add_kept_objects(self.current_state()?))
+    }
+
+    /// The cached objects alone. `None` while the cache has no resource version.
+    pub(crate) fn current_state(&self) -> Option<Saved<T>> {
+        let (snapshot, version) = self.read(|store| (store.snapshot(), store.version().to_version()));
+        (!version.is_empty()).then(|| self.saved_of(&snapshot, version))
+    }
+
+    /// Labels a state of this informer's cache with its origin and schema.
+    pub(crate) fn saved_of(&self, snapshot: &Snapshot<T>, version: Version) -> Saved<T> {
+        let saved = Saved::new("", snapshot.iter().cloned(), version);
+        saved.with_origin(self.0.scope.origin()).with_schema(&self.0.schema)
+    }
+
+    /// Completes a state with the deleted objects that a consumer has not finished with.
+    pub(crate) fn add_kept_objects(&self, saved: Saved<T>) -> Saved<T> {
+        let Some(kept) = &self.0.kept else { return saved };
+        let earlier = kept.for_saving();
+        if let Some(handler) = &earlier.incomplete_for {
+            self.0.shared.observe(&Observed::SavedAhead { subject: &self.0.status.subject, handler });
+        }
+        with_earlier(saved, earlier.objects)
+    }
+}
+
+impl InformerState {
+    /// Fails if the informer cannot be saved. A manually populated one needs no kept objects, because it cannot be preloaded.
+    pub(crate) fn check_saving(&self) -> Result<(), Error> {
+        let problem = if self.is_partitioned() {
+            "it watches several namespaces or a shard"
+        } else if self.kept.is_none() && !self.status.is_manual {
+            "its spec has no schema, so it does not keep the deletions that its handlers have not finished; call \
+             schema(name) on the InformerSpec"
+        } else {
+            return Ok(());
+        };
+        Err(Error::InvalidSpec(format!("cannot save {}: {problem}", self.status.subject)))
+    }
+
+    /// True for a multi-namespace informer or a shard. A saved state has one collection at one resource version.
+    fn is_partitioned(&self) -> bool {
+        self.namespaces.is_some() || self.shard.is_some()
+    }
+}

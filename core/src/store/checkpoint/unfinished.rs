@@ -45,7 +45,7 @@ pub enum ChangeKind {
 /// them outside its lock.
 pub struct Unfinished<O> {
     running: Vec<Consumer<O>>,
-    panicked: VecDeque<Entry<O>>,
+    panicked: VecDeque<O>,
     ended: Absent<O>,
     /// What the consumers that are not added yet will start with.
     not_added: Absent<O>,
@@ -192,10 +192,10 @@ impl<O: Clone> Unfinished<O> {
         }
     }
 
-    /// Records that a consumer has panicked on a change. The arguments are as for [`record`](Self::record).
-    pub fn record_panic(&mut self, is_filtered: bool, kind: ChangeKind, key: KeyRef<'_>, previous: &dyn Fn() -> O) {
+    /// Records that a consumer has panicked on a change. `previous` is as for [`record`](Self::record).
+    pub fn record_panic(&mut self, is_filtered: bool, kind: ChangeKind, previous: &dyn Fn() -> O) {
         if Interest::of_consumer(is_filtered).includes(kind) {
-            self.panicked.push_back(Entry { position: self.position, key: key.to_key(), object: previous() });
+            self.panicked.push_back(previous());
         }
     }
 }
@@ -259,9 +259,9 @@ impl<O: Clone> Unfinished<O> {
 
 /// Saving, and releasing objects.
 impl<O: Clone> Unfinished<O> {
-    /// Returns the objects that a saved state needs beside the cached ones. Some can occur twice.
-    pub fn save(&mut self) -> Vec<O> {
-        let mut entries: Vec<_> = self.panicked.iter().chain(&self.ended.entries).collect();
+    /// Returns the objects that a saved state needs beside the cache as it was at `position`. Some can occur twice.
+    pub fn save(&mut self, position: u64) -> Vec<O> {
+        let mut entries: Vec<_> = self.ended.entries.iter().collect();
         for consumer in &self.running {
             entries.extend(&consumer.entries);
         }
@@ -273,7 +273,10 @@ impl<O: Clone> Unfinished<O> {
         } else {
             entries.extend(&self.not_added.entries);
         }
-        entries.into_iter().map(|entry| entry.object.clone()).collect()
+
+        // An object of a later commit is either in that cache, or newer than it.
+        entries.retain(|entry| entry.position <= position);
+        entries.into_iter().map(|entry| &entry.object).chain(&self.panicked).cloned().collect()
     }
 
     /// Applies the limit to the objects of consumers that have panicked or ended. Returns true if that releases any.
@@ -281,10 +284,10 @@ impl<O: Clone> Unfinished<O> {
     /// The oldest go first. A consumer that has just ended is the most likely one to return in the next run.
     pub fn enforce_limit(&mut self) -> bool {
         let released_before = self.released.len();
-        for entries in [&mut self.panicked, &mut self.ended.entries] {
-            let excess = entries.len().saturating_sub(self.limit);
-            self.released.extend(entries.drain(..excess).map(|entry| entry.object));
-        }
+        let excess = self.panicked.len().saturating_sub(self.limit);
+        self.released.extend(self.panicked.drain(..excess));
+        let excess = self.ended.entries.len().saturating_sub(self.limit);
+        self.released.extend(self.ended.entries.drain(..excess).map(|entry| entry.object));
         self.released.len() > released_before
     }
 
@@ -300,6 +303,7 @@ mod tests {
     use super::*;
     use std::format;
 
+    const NOW: u64 = u64::MAX;
     const PLAIN: ConsumerId = ConsumerId(1);
     const FILTERED: ConsumerId = ConsumerId(2);
 
@@ -320,10 +324,11 @@ mod tests {
         let waiting = commit(&mut unfinished, Deleted, "c");
 
         unfinished.advance(PLAIN, done, &|key| key.name() == "a");
-        assert_eq!(unfinished.save(), [queued, waiting]);
+        assert_eq!(unfinished.save(NOW), [queued, waiting]);
+        assert_eq!(unfinished.save(done), [queued]);
         assert_eq!(unfinished.take_released(), [done]);
         unfinished.advance(PLAIN, waiting, &|_| false);
-        assert!(unfinished.save().is_empty());
+        assert!(unfinished.save(NOW).is_empty());
     }
 
     #[test]
@@ -337,7 +342,7 @@ mod tests {
             commit(&mut unfinished, Added, name);
             commit(&mut unfinished, Deleted, name);
         }
-        assert_eq!(unfinished.save(), [seen]);
+        assert_eq!(unfinished.save(NOW), [seen]);
     }
 
     #[test]
@@ -348,14 +353,14 @@ mod tests {
         let seen = commit(&mut unfinished, Replaced, "a");
         commit(&mut unfinished, Replaced, "a");
         commit(&mut unfinished, Deleted, "a");
-        assert_eq!(unfinished.save(), [seen]);
+        assert_eq!(unfinished.save(NOW), [seen]);
     }
 
     #[test]
     fn later_consumer_starts_with_the_changes_since_the_saved_state_until_the_next_save() {
         let mut unfinished = Unfinished::new(1);
         unfinished.preload([(Key::new("ns", "earlier"), 0)].into_iter());
-        assert_eq!(unfinished.save(), [0], "nothing is listed yet");
+        assert_eq!(unfinished.save(NOW), [0], "nothing is listed yet");
         let listed = commit(&mut unfinished, Replaced, "a");
         commit(&mut unfinished, Replaced, "b");
         let watched = commit(&mut unfinished, Deleted, "b");
@@ -363,7 +368,7 @@ mod tests {
         assert_eq!(unfinished.objects_of(PLAIN), [0, listed, watched]);
 
         unfinished.advance(PLAIN, watched, &|_| false);
-        assert!(unfinished.save().is_empty());
+        assert!(unfinished.save(NOW).is_empty());
         unfinished.add(FILTERED, true);
         assert!(unfinished.objects_of(FILTERED).is_empty());
     }

@@ -34,12 +34,15 @@ pub struct SaveWait<T> {
     after: AfterSave,
     /// `None` until the driver was sent the request.
     reply: Option<Arc<Mutex<Option<Taken<T>>>>>,
-    result: Option<Saved<T>>,
+    /// The state that the handlers have processed.
+    result: Option<Taken<T>>,
 }
 
 /// A state, and what to wait for before returning it.
 struct Taken<T> {
     saved: Quiet<Option<Saved<T>>>,
+    /// The position of the state's last commit, as the kept objects count.
+    position: u64,
     barriers: Vec<Barrier>,
     /// Set if the handlers are sealed at this state. Their items are read from it, even if the informer drops it.
     _seal: Option<Arc<Seal>>,
@@ -53,11 +56,12 @@ impl<T: Send + Sync + 'static> SaveWait<T> {
 
     /// Returns the state, after the wait is over.
     pub fn finish(self) -> Result<Saved<T>, Error> {
-        let Some(saved) = self.result else {
+        let mut taken = self.result.expect("the wait is over");
+        let Some(saved) = taken.saved.take() else {
             let subject = &self.informer.0.status.subject;
             return Err(Error::InvalidSpec(format!("cannot save {subject}: it has no resource version")));
         };
-        Ok(self.informer.add_kept_objects(saved))
+        Ok(self.informer.add_kept_objects(saved, taken.position))
     }
 
     fn send_request(&mut self, factory: &FactoryCore) {
@@ -90,7 +94,7 @@ fn take<T: Send + Sync + 'static>(
 fn take_sealed<T: Send + Sync + 'static>(informer: &InformerHandle<T>, seal: Arc<Seal>) -> Taken<T> {
     let store = seal.store::<T>();
     let saved = informer.saved_of(&store.snapshot(), store.version().to_version());
-    Taken { saved: Quiet::new(Some(saved)), barriers: seal.barriers().to_vec(), _seal: Some(seal) }
+    Taken { saved: Quiet::new(Some(saved)), position: seal.position, barriers: seal.barriers().to_vec(), _seal: Some(seal) }
 }
 
 fn take_current<T: Send + Sync + 'static>(
@@ -99,6 +103,7 @@ fn take_current<T: Send + Sync + 'static>(
     after: AfterSave,
 ) -> Taken<T> {
     let saved = informer.current_state();
+    let position = informer.0.kept_position();
     let mut barriers = Vec::new();
     if saved.is_some() {
         for handler in handlers {
@@ -106,12 +111,12 @@ fn take_current<T: Send + Sync + 'static>(
         }
     }
     let seals = after == AfterSave::Drain && !barriers.is_empty();
-    let seal = seals.then(|| Seal::apply(informer.read(Store::clone), handlers, barriers.clone()));
+    let seal = seals.then(|| Seal::apply(informer.read(Store::clone), position, handlers, barriers.clone()));
     if seals {
         informer.0.seal.lock().clone_from(&seal);
         informer.0.sweep_kept();
     }
-    Taken { saved: Quiet::new(saved), barriers, _seal: seal }
+    Taken { saved: Quiet::new(saved), position, barriers, _seal: seal }
 }
 
 impl<T: Send + Sync + 'static> Wait for SaveWait<T> {
@@ -127,11 +132,12 @@ impl<T: Send + Sync + 'static> Wait for SaveWait<T> {
         let Some(reply) = &self.reply else { return Ok(false) };
         let is_stopped = self.informer.is_stopped();
         let mut handlers = Vec::new();
-        match &mut *reply.lock() {
+        let mut reply = reply.lock();
+        match &*reply {
             Some(taken) => {
                 handlers = busy_handlers(&taken.barriers)?;
                 if handlers.is_empty() {
-                    self.result = taken.saved.take();
+                    self.result = reply.take();
                     return Ok(true);
                 }
             }

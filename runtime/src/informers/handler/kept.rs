@@ -86,7 +86,7 @@ impl KeptObjects {
         let Some((kind, previous)) = classify(change) else { return };
         let mut state = self.0.lock();
         state.last_unfinished.clone_from(&handler.name);
-        state.unfinished.record_panic(handler.is_filtered, kind, change.key(), &|| erase(previous));
+        state.unfinished.record_panic(handler.is_filtered, kind, &|| erase(previous));
     }
 
     /// The objects that are kept for one handler.
@@ -95,11 +95,11 @@ impl KeptObjects {
         objects.iter().map(restore).collect()
     }
 
-    /// Returns the objects to add to a state. Take that state first, so that each deletion in it is recorded here.
-    pub(crate) fn for_saving<T: 'static>(&self) -> Earlier<T> {
+    /// Returns the objects to add to a state that has no commit after `position`.
+    pub(crate) fn for_saving<T: 'static>(&self, position: u64) -> Earlier<T> {
         self.sweep();
         let mut state = self.0.lock();
-        let objects = state.unfinished.save();
+        let objects = state.unfinished.save(position);
         let incomplete_for = state.take_report();
         let released = state.unfinished.take_released();
         drop(state);

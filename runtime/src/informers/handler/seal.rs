@@ -14,6 +14,8 @@ use std::any::Any;
 pub(crate) struct Seal {
     /// A [`StoreCopy`] of the informer's object type.
     store: Box<dyn Any + Send + Sync>,
+    /// The position of the store's last commit, as the [kept objects](super::KeptObjects) count.
+    pub(crate) position: u64,
     barriers: Vec<Barrier>,
 }
 
@@ -21,11 +23,12 @@ impl Seal {
     /// Seals the rings of `handlers` at `store`. Call it on the driver, with the barriers of these handlers.
     pub(crate) fn apply<T: Send + Sync + 'static>(
         store: Store<T>,
+        position: u64,
         handlers: &[&dyn AnyChannel],
         barriers: Vec<Barrier>,
     ) -> Arc<Self> {
         let store = Box::new(StoreCopy(store));
-        let seal = Arc::new(Seal { store, barriers });
+        let seal = Arc::new(Seal { store, position, barriers });
         for handler in handlers {
             *handler.shared().seal.lock() = Arc::downgrade(&seal);
             handler.seal();

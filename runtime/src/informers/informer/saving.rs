@@ -38,7 +38,9 @@ impl<T: Send + Sync + 'static> InformerHandle<T> {
         if let Err(error) = self.0.check_saving() {
             panic!("{error}");
         }
-        Some(self.add_kept_objects(self.current_state()?))
+        let saved = self.current_state()?;
+        // A commit is recorded before it is visible, so the position that is read next includes this state.
+        Some(self.add_kept_objects(saved, self.0.kept_position()))
     }
 
     /// The cached objects alone. `None` while the cache has no resource version.
@@ -53,10 +55,11 @@ impl<T: Send + Sync + 'static> InformerHandle<T> {
         saved.with_origin(self.0.scope.origin()).with_schema(&self.0.schema)
     }
 
-    /// Completes a state with the deleted objects that a consumer has not finished with.
-    pub(crate) fn add_kept_objects(&self, saved: Saved<T>) -> Saved<T> {
+    /// Completes a state with the deleted objects that a consumer has not finished with. The state has no commit after
+    /// `position`.
+    pub(crate) fn add_kept_objects(&self, saved: Saved<T>, position: u64) -> Saved<T> {
         let Some(kept) = &self.0.kept else { return saved };
-        let earlier = kept.for_saving();
+        let earlier = kept.for_saving(position);
         if let Some(handler) = &earlier.incomplete_for {
             self.0.shared.observe(&Observed::SavedAhead { subject: &self.0.status.subject, handler });
         }
@@ -76,6 +79,11 @@ impl InformerState {
             return Ok(());
         };
         Err(Error::InvalidSpec(format!("cannot save {}: {problem}", self.status.subject)))
+    }
+
+    /// The position of the last commit, as the kept objects count. 0 without those.
+    pub(crate) fn kept_position(&self) -> u64 {
+        self.kept.as_ref().map_or(0, |kept| kept.position())
     }
 
     /// True for a multi-namespace informer or a shard. A saved state has one collection at one resource version.

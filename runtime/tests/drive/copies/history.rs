@@ -195,7 +195,9 @@ impl History {
             }
             meanwhile(self);
         }
-        panic!("the save does not end");
+        let timed_out = true;
+        self.steps.dedup();
+        panic!("the save does not end: {:?}\n{}", wait.poll(&self.run.factory, timed_out), self.steps.join("\n"));
     }
 
     fn restart(&mut self, saved: Saved<DynamicObject>) {

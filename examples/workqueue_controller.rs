@@ -67,6 +67,7 @@ impl Worker {
             Lookup::Present(map) => map,
             Lookup::Gone => return Ok(()), // cleanup that must happen needs a finalizer
             Lookup::Undecodable(_) => return Ok(()), // it still exists, and its next change enqueues it again
+            Lookup::Unknown(cause) => return Err(cause.into()), // it may exist, so the queue retries
         };
 
         // For the demonstration, it fails as often as the label `failures` says.

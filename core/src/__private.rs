@@ -88,6 +88,7 @@ pub mod informer {
     pub use crate::reflector::tuning::tune_for_custom_source;
     pub use crate::store::commit::{changes_namespaces, grow_key_table, left_out, outgrows_key_table};
     pub use crate::store::index::build::{has_label_index, namespaced_store};
+    pub use crate::store::lookup::unknown_cause;
 }
 
 /// The terms of a leader or a shard.

@@ -128,7 +128,11 @@ impl<T: Object> KubeControllerExt<T> for Controller<T> {
             let context = Arc::clone(&context);
             async move {
                 let (reconcile, error_policy, on_result) = &*functions;
-                let Lookup::Present(cached) = cx.lookup(&key) else { return Ok(Outcome::done()) };
+                let cached = match cx.lookup(&key) {
+                    Lookup::Present(cached) => cached,
+                    Lookup::Gone | Lookup::Undecodable(_) => return Ok(Outcome::done()),
+                    Lookup::Unknown(cause) => return Err(cause.into()),
+                };
                 let object = T::provide(&cached);
                 // The result need not be `Send`, so its scope ends before the next await.
                 let (outcome, reporting) = {

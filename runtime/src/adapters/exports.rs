@@ -59,7 +59,9 @@ pub mod caching {
     pub use informer_core::reflector::{ListStrategy, Tuning};
     pub use informer_core::selector::{SelectorError, Shard, ShardError};
     pub use informer_core::store::checkpoint::{Saved, SavedError};
-    pub use informer_core::store::{IndexError, IndexValue, IndexValues, Seen, Snapshot, Store, Undecodable};
+    pub use informer_core::store::{
+        IndexError, IndexValue, IndexValues, Seen, Snapshot, Store, Undecodable, UnknownCause,
+    };
     pub use informer_core::wire::Limits;
 }
 

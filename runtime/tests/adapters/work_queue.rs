@@ -144,6 +144,7 @@ fn picky_informer(factory: &Factory) -> Informer<ConfigMap> {
 fn take_all(queue: &WorkQueue<Key>, maps: &Informer<ConfigMap>) -> Vec<String> {
     let found = std::iter::from_fn(|| queue.try_get()).map(|key| match maps.lister().lookup(&key) {
         Lookup::Present(map) => format!("{}={}", key.name(), map.text()),
+        Lookup::Unknown(cause) => cause.to_string(),
         Lookup::Gone => format!("{} is gone", key.name()),
         Lookup::Undecodable(_) => format!("{} is undecodable", key.name()),
     });

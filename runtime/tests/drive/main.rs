@@ -43,6 +43,7 @@ mod stored_formats;
 mod streams;
 mod synced;
 mod types;
+mod unknown;
 
 fn pods() -> Resource {
     Resource::namespaced("", "v1", "pods", "Pod")

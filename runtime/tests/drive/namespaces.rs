@@ -363,3 +363,27 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn lookup_is_unknown_in_a_namespace_that_is_unsynced_or_forbidden() {
+    let factory = factory();
+    let mut multi = Multi::start(&factory, &["a", "b"]);
+    let lister = multi.informer.lister();
+    let look_up = |key| super::unknown::look_up(&lister, key);
+    multi.list("a", 5, &["x"]);
+    assert_eq!(["a/y", "b/y", "c/y"].map(look_up), ["gone", "the namespace has not synced", "gone"]);
+
+    multi.respond("b", 403, "");
+    assert!(multi.informer.has_synced());
+    assert_eq!(["a/y", "b/y"].map(look_up), ["gone", "the namespace is forbidden"]);
+    multi.list("b", 6, &[]);
+    assert_eq!(look_up("b/y"), "gone");
+
+    multi.fail_watch("a", 403);
+    assert_eq!(["a/x", "a/y", "b/y"].map(look_up), ["present", "the namespace is forbidden", "gone"]);
+    multi.remove("a");
+    assert_eq!(["a/x", "a/y"].map(look_up), ["gone", "gone"]);
+
+    multi.namespaces.add("c").unwrap();
+    assert_eq!(look_up("c/y"), "the namespace has not synced", "even before the driver has seen it");
+}

@@ -179,6 +179,7 @@ proptest! {
                 let found = match store.lookup(&name) {
                     Lookup::Present(object) => (Some(number(object.version().as_str())), None),
                     Lookup::Gone => (None, None),
+                    Lookup::Unknown(cause) => panic!("{cause}"),
                     Lookup::Undecodable(bad) => {
                         (bad.last_good().map(|old| number(old.version().as_str())), Some(number(bad.version().as_str())))
                     }

@@ -45,7 +45,7 @@ pub enum ErrorKind {
     ResponseUndecodable,
     /// The kubeconfig, a certificate or the environment is invalid.
     Config,
-    /// A cache has not synced, or has not reached a resource version.
+    /// A cache has not synced, has not reached a resource version, or cannot know whether an object exists.
     NotSynced,
     /// A child or a tracked read needs an optional resource that is not installed.
     NotInstalled,
@@ -86,7 +86,9 @@ impl Error {
             Error::StillRunning(_) | Error::NotSaved { .. } | Error::ConditionNotMet { why: Why::Late, .. } => {
                 ErrorKind::TimedOut
             }
-            Error::NotSynced(_) | Error::Behind(_) | Error::ConditionNotMet { .. } => ErrorKind::NotSynced,
+            Error::NotSynced(_) | Error::Behind(_) | Error::LookupUnknown(_) | Error::ConditionNotMet { .. } => {
+                ErrorKind::NotSynced
+            }
             // `Error::Conflict` means conflicting options of a shared informer, not a 409.
             Error::WouldDeadlock { .. }
             | Error::Conflict(_)

@@ -20,8 +20,8 @@ use informer_core::lister::TokenError;
 use informer_core::object::{KeyError, ParseResourceError};
 use informer_core::reflector::Failure;
 use informer_core::selector::SelectorError;
-use informer_core::store::IndexError;
 use informer_core::store::checkpoint::SavedError;
+use informer_core::store::{IndexError, UnknownCause};
 use informer_core::{Escaped, Key};
 use std::borrow::Cow;
 use std::fmt;
@@ -68,6 +68,8 @@ pub enum Error {
     NotSynced(Vec<Lagging>),
     /// A cache did not reach the awaited resource version, or its informer stopped first.
     Behind(Box<Behind>),
+    /// A cache cannot know whether an object exists: `lookup` has returned `Lookup::Unknown`.
+    LookupUnknown(UnknownCause),
     /// A cached object did not meet the condition of `wait_until`.
     #[non_exhaustive]
     ConditionNotMet {
@@ -223,6 +225,7 @@ impl fmt::Display for Error {
                 Ok(())
             }
             Error::Behind(behind) => behind.fmt(f),
+            Error::LookupUnknown(cause) => cause.fmt(f),
             Error::NotSaved { subject, handlers } => Escaped::write(f, |f| match handlers.as_slice() {
                 [] => write!(f, "{subject} was not saved in time: the informer is busy or not started"),
                 _ => write!(f, "{subject} was not saved in time: waiting for handler {}", handlers.join(", ")),
@@ -277,6 +280,7 @@ impl std::error::Error for Error {
             // The reason is the text of the source.
             Error::Transport { .. }
             | Error::NotSynced(_)
+            | Error::LookupUnknown(_)
             | Error::NotSaved { .. }
             | Error::ConditionNotMet { .. }
             | Error::WouldDeadlock { .. }
@@ -315,6 +319,12 @@ impl From<Conflict> for Error {
 impl From<IndexError> for Error {
     fn from(error: IndexError) -> Self {
         Error::Index(error)
+    }
+}
+
+impl From<UnknownCause> for Error {
+    fn from(cause: UnknownCause) -> Self {
+        Error::LookupUnknown(cause)
     }
 }
 
@@ -425,6 +435,7 @@ mod tests {
             Error::Config(no_root.tls_config().unwrap_err()),
             Error::NotSynced(Vec::new()),
             Error::Behind(Box::new(behind)),
+            informer_core::__private::informer::unknown_cause("pods has not synced".into()).into(),
             Error::WouldDeadlock { what: "stop", place: "a handler".into() },
             Error::ConditionNotMet {
                 subject: "pods".into(),
@@ -474,9 +485,10 @@ mod tests {
             Error::NameTaken(_) => 18,
             Error::TryAgain(_) => 19,
             Error::NotSaved { .. } => 20,
+            Error::LookupUnknown(_) => 21,
         };
         let seen: BTreeSet<i32> = all.iter().map(variant).collect();
-        assert_eq!(seen, (0..=20).collect());
+        assert_eq!(seen, (0..=21).collect());
         all
     }
 

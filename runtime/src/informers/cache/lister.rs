@@ -32,11 +32,12 @@ use std::marker::PhantomData;
 ///     let front_ends = pods.namespace("web").matching(&"tier=front".parse()?);
 ///     println!("{} of {} Pods are front ends", front_ends.len(), pods.len());
 ///
-///     // Unlike `get`, `lookup` tells a deleted object from one that does not decode.
+///     // Unlike `get`, `lookup` says why an object is missing.
 ///     match pods.lookup(&Key::new("web", "shop")) {
 ///         Lookup::Present(pod) => println!("its uid is {}", pod.uid()),
 ///         Lookup::Gone => println!("it does not exist"),
 ///         Lookup::Undecodable(pod) => println!("it exists, but {}", pod.error()),
+///         Lookup::Unknown(cause) => return Err(cause.into()),
 ///     }
 ///     Ok(())
 /// }
@@ -78,8 +79,8 @@ impl<T> Lister<T> {
     /// The last decoded version of the object with this key. For a cluster-scoped resource, the key's namespace is
     /// ignored.
     ///
-    /// `None` does not prove that the object was deleted, because it may have failed to decode. See
-    /// [`lookup`](Self::lookup).
+    /// `None` does not prove that the object was deleted, because it may have failed to decode, or the cache may not
+    /// have synced. See [`lookup`](Self::lookup).
     #[doc(alias = "GetByKey")]
     pub fn get(&self, key: &Key<impl AsRef<str>>) -> Option<Obj<T>> {
         let scope = self.scope();
@@ -88,14 +89,15 @@ impl<T> Lister<T> {
         object
     }
 
-    /// Returns whether the object with this key is present, gone or undecodable.
+    /// Returns whether the object with this key is present, gone or undecodable, or that the cache cannot know.
     ///
     /// Use this instead of [`get`](Self::get) before acting on the absence of an object.
     ///
     /// See the example on [`Lister`].
     pub fn lookup(&self, key: &Key<impl AsRef<str>>) -> Lookup<T> {
         let found = if self.covers(key) { self.store.lookup(key) } else { Lookup::Gone };
-        note_lookup(self.store.name(), || self.store.key(key.borrowed().to_key()), !matches!(found, Lookup::Gone));
+        let exists = matches!(found, Lookup::Present(_) | Lookup::Undecodable(_));
+        note_lookup(self.store.name(), || self.store.key(key.borrowed().to_key()), exists);
         found
     }
 

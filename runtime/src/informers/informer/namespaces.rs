@@ -134,7 +134,7 @@ pub(crate) enum SetKind {
 /// What the handles, the driver and the controllers share. While `state` is held, no lock is taken but that of a follower.
 pub(crate) struct NamespaceSet {
     kind: SetKind,
-    state: Mutex<State>,
+    state: Arc<Mutex<State>>,
     /// The driver has to call `take_update`.
     edited: AtomicBool,
     /// The driver has to call `take_rounds`.
@@ -213,6 +213,29 @@ impl State {
     }
 }
 
+/// Reads the statuses of a set's namespaces, without keeping the factory's state alive.
+pub(super) struct NamespaceStatuses(Arc<Mutex<State>>);
+
+/// The watch that covers a namespace.
+pub(super) enum WatchOf {
+    Nothing,
+    /// The only watch of the informer.
+    Informer,
+    /// The namespace's own watch, which has this status.
+    Namespace(NamespaceStatus),
+}
+
+impl NamespaceStatuses {
+    pub(super) fn watch_of(&self, namespace: &str) -> WatchOf {
+        let state = self.0.lock();
+        if state.cluster_wide.is_some() {
+            return WatchOf::Informer;
+        }
+        let entry = state.entries.get(namespace).filter(|entry| entry.wanted);
+        entry.map_or(WatchOf::Nothing, |entry| WatchOf::Namespace(entry.status.clone()))
+    }
+}
+
 impl NamespaceSet {
     pub(super) fn new(kind: &SetKind, status: Arc<Status>, shared: Arc<FactoryShared>) -> Self {
         let mut state = State::default();
@@ -222,13 +245,17 @@ impl NamespaceSet {
         }
         NamespaceSet {
             kind: kind.clone(),
-            state: Mutex::new(state),
+            state: Arc::new(Mutex::new(state)),
             edited: AtomicBool::new(true),
             has_rounds: AtomicBool::new(false),
             generation: AtomicU64::new(0),
             status,
             shared,
         }
+    }
+
+    pub(super) fn statuses(&self) -> NamespaceStatuses {
+        NamespaceStatuses(Arc::clone(&self.state))
     }
 
     fn edit<R>(&self, edit: impl FnOnce(&mut BTreeMap<String, Entry>) -> R) -> R {

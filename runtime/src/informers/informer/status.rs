@@ -39,6 +39,9 @@ pub(crate) struct Status {
     pub(crate) is_late: bool,
     pub(crate) started: AtomicBool,
     pub(crate) synced: AtomicBool,
+    /// The server has responded with 403, and the cache has not followed it since. Ignore this if each namespace has its
+    /// own watch.
+    pub(super) is_forbidden: AtomicBool,
     pub(crate) stopped: AtomicBool,
     /// Set before `stopped`.
     ending: OnceLock<Ending>,
@@ -140,6 +143,7 @@ impl Status {
             is_late: false,
             started: AtomicBool::new(false),
             synced: AtomicBool::new(false),
+            is_forbidden: AtomicBool::new(false),
             stopped: AtomicBool::new(false),
             ending: OnceLock::new(),
             phase: Mutex::new(Phase::Idle),

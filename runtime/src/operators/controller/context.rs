@@ -109,7 +109,7 @@ impl<T: Send + Sync + 'static> Context<T> {
         self.lister.get(key)
     }
 
-    /// Returns whether the object is present, gone or undecodable.
+    /// Returns whether the object is present, gone or undecodable, or that the cache cannot know.
     pub fn lookup(&self, key: &Key<impl AsRef<str>>) -> Lookup<T> {
         self.lister.lookup(key)
     }

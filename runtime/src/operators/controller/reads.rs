@@ -44,6 +44,7 @@ impl<T> Context<T> {
             Lookup::Present(object) => Ok(Some(object)),
             Lookup::Gone => Ok(None),
             Lookup::Undecodable(object) => Err(undecodable(&object)),
+            Lookup::Unknown(cause) => Err(cause.into()),
         }
     }
 

@@ -87,6 +87,7 @@ impl<T: Object + Serialize> Functions<T> {
         let parent = match cx.lookup(key) {
             Lookup::Present(parent) => parent,
             Lookup::Gone => return done(),
+            Lookup::Unknown(cause) => return failed(cause.into()),
             Lookup::Undecodable(_) if scope.is_follow_up => return done(),
             Lookup::Undecodable(object) => {
                 // The parent is certainly ours if the controller has no `only`, or if it has our finalizer.
@@ -269,7 +270,7 @@ fn done() -> UserFuture<Outcome> {
     Box::pin(std::future::ready(Ok(Outcome::done())))
 }
 
-fn failed(error: Error) -> UserFuture<End> {
+fn failed<R: Send + 'static>(error: Error) -> UserFuture<R> {
     Box::pin(std::future::ready(Err(error.into())))
 }
 

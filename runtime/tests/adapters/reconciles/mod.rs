@@ -124,6 +124,7 @@ impl Cluster {
         let running = controller.start(move |key, cx| {
             log.add(match cx.lookup(&key) {
                 Lookup::Present(site) => format!("{} {}", key.name(), site.spec.addr),
+                Lookup::Unknown(cause) => cause.to_string(),
                 Lookup::Gone => format!("{} gone", key.name()),
                 Lookup::Undecodable(site) => format!("{} {}", site.metadata().name, site.error()),
             });

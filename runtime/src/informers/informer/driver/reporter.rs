@@ -73,6 +73,9 @@ impl Reporter {
             Notice::Phase(phase) => self.enter_phase(status, *phase),
             Notice::Failure(failure) => {
                 *status.failure.lock() = Some(failure.clone());
+                if failure.code == 403 {
+                    status.is_forbidden.store(true, Ordering::Release);
+                }
                 if !failure.quarantined {
                     status.health.last_failure.store(state.shared.clock.now().as_nanos(), Ordering::Relaxed);
                 }

@@ -1,0 +1,91 @@
+//! [`Coverage`]: decides whether an object that a cache lacks is gone, or may exist.
+//!
+//! | The key's namespace is | A lookup that finds nothing returns |
+//! |---|---|
+//! | Not watched | `Gone` |
+//! | Watched, but not synced or now forbidden | `Unknown` |
+//! | Watched by an informer that has ended without a stop | `Unknown` |
+//! | Watched and synced, even during an outage or after a stop | `Gone` |
+
+use super::namespaces::{NamespaceStatuses, WatchOf};
+use super::state::InformerState;
+use super::status::Status;
+use crate::cache::store::{ExplainMiss, Miss};
+use crate::sync::Arc;
+use crate::sync::atomic::Ordering;
+use informer_core::__private::informer::unknown_cause;
+use informer_core::Escaped;
+use informer_core::reflector::Failure;
+use informer_core::store::UnknownCause;
+
+/// What an informer watches, and the state of those watches.
+///
+/// The store owns this value. So it must not hold the factory's state, whose observer may own a lister.
+pub(super) struct Coverage {
+    status: Arc<Status>,
+    watched: Watched,
+}
+
+enum Watched {
+    Everything,
+    Namespace(String),
+    Namespaces(NamespaceStatuses),
+}
+
+impl Coverage {
+    /// Returns the function that the informer's store calls after a miss.
+    pub(super) fn explainer(state: &InformerState) -> ExplainMiss {
+        let watched = match (&state.namespaces, &state.scope.namespace) {
+            (Some(set), _) => Watched::Namespaces(set.statuses()),
+            (None, Some(namespace)) => Watched::Namespace(namespace.clone()),
+            (None, None) => Watched::Everything,
+        };
+        let coverage = Coverage { status: Arc::clone(&state.status), watched };
+        Box::new(move |miss| coverage.explain(miss))
+    }
+
+    /// Returns why the object may exist, or `None` if it is gone.
+    fn explain(&self, miss: Miss<'_>) -> Option<UnknownCause> {
+        let status = &self.status;
+        let (why, failure) = match self.watch_of(miss.key.namespace()) {
+            WatchOf::Nothing => return None,
+            _ if status.has_died() => ("its driver has panicked, or its async runtime has shut down", None),
+            WatchOf::Namespace(namespace) if namespace.is_ready() => return None,
+            WatchOf::Namespace(namespace) if namespace.forbidden => ("the namespace is forbidden", namespace.failure),
+            WatchOf::Namespace(namespace) => ("the namespace has not synced", namespace.failure),
+            WatchOf::Informer => (self.informer_gap(miss)?, status.failure.lock().clone()),
+        };
+        Some(self.cause(miss, why, failure))
+    }
+
+    fn watch_of(&self, namespace: &str) -> WatchOf {
+        match &self.watched {
+            Watched::Everything => WatchOf::Informer,
+            Watched::Namespace(own) if own == namespace => WatchOf::Informer,
+            Watched::Namespace(_) => WatchOf::Nothing,
+            Watched::Namespaces(statuses) => statuses.watch_of(namespace),
+        }
+    }
+
+    /// Why an informer with one watch may lack objects.
+    fn informer_gap(&self, miss: Miss<'_>) -> Option<&'static str> {
+        let status = &self.status;
+        if status.is_forbidden.load(Ordering::Acquire) {
+            Some("the informer is forbidden")
+        } else if miss.has_list || status.synced.load(Ordering::Acquire) {
+            None
+        } else if status.is_manual {
+            Some("nothing was fed yet; call Feeder::list")
+        } else if status.started.load(Ordering::Acquire) {
+            Some("the informer has not synced")
+        } else {
+            Some("the informer is not started; call start() on the factory")
+        }
+    }
+
+    fn cause(&self, miss: Miss<'_>, why: &str, failure: Option<Failure>) -> UnknownCause {
+        let failure = failure.map(|failure| format!("; last failure: {failure}")).unwrap_or_default();
+        let key = Escaped(&miss.key);
+        unknown_cause(format!("the cache of {} cannot know whether {key} exists: {why}{failure}", self.status.subject))
+    }
+}

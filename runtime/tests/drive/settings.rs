@@ -2,6 +2,7 @@
 
 use super::*;
 use informer_core::informer::InformerConfig;
+use informer_core::store::checkpoint::Saved;
 use informer_core::{Version, projection};
 use informer_runtime::cache::mutation_detector::MutationCheck;
 use informer_runtime::informer::InformerDefaults;
@@ -60,33 +61,82 @@ fn configured_keeps_earlier_settings() {
 }
 
 #[test]
-fn settings_without_effect_are_reported() {
+fn namespace_of_a_cluster_scoped_resource_is_reported() {
     let (factory, reports) = reporting();
     factory.informer(spec().namespace("a").namespace("a")).unwrap();
-    factory.informer(spec().namespace("a")).unwrap();
+    factory.informer(spec().namespace("").namespace("a")).unwrap();
     assert_reports(&reports(), &[]);
-    factory.informer(spec().namespace("a").namespace("b").transform(Ok)).unwrap();
-    assert_reports(&reports(), &[r#"namespace "a" is replaced by "b""#]);
-    let mut config = InformerConfig::new(pods());
-    config.preloaded = Some(Version::new("5"));
-    factory.informer(nodes().namespace("a").configured(config)).unwrap();
-    assert_reports(&reports(), &["cluster-scoped", "preloaded is ignored", "resource pods"]);
+    factory.informer(nodes().namespace("a")).unwrap();
+    assert_reports(&reports(), &["cluster-scoped"]);
 }
 
 #[test]
-fn settings_that_an_existing_informer_cannot_adopt_are_reported() {
-    let (factory, reports) = reporting();
-    let informer = factory.informer(spec()).unwrap();
-    let mut driver = TestDriver::take(&factory);
-    driver.list(&["a"]);
-    factory.informer(spec().preloaded(informer.saved().unwrap()).preloaded(informer.saved().unwrap())).unwrap();
-    assert_reports(&reports(), &["earlier saved state is ignored", "keeps its own cache"]);
+fn setting_that_cannot_take_effect_fails_the_request() {
+    let mut preloaded = InformerConfig::new(pods());
+    preloaded.preloaded = Some(Version::new("5"));
+    let saved = || Saved::new("pods", [], Version::new("1"));
+    let shard = "0/2".parse().unwrap();
+    for (spec, expected) in [
+        (spec().namespace("a").namespace("b").transform(Ok), r#"the namespaces "a" and "b""#),
+        (spec().configured(preloaded), "pass the saved state to preloaded()"),
+        (nodes().configured(InformerConfig::new(pods())), "a configuration for pods"),
+        (spec().preloaded(saved()).shard(shard), "remove preloaded()"),
+        (spec().shard(shard).preloaded(saved()), "remove preloaded()"),
+    ] {
+        let error = factory().informer(spec).unwrap_err();
+        assert!(matches!(&error, Error::InvalidSpec(text) if text.contains(expected)), "{error}");
+    }
+}
 
-    let constant = |value: u8| spec().transform(move |_| Ok(value)).check_mutations(MutationCheck::by_hash());
-    factory.informer(constant(1)).unwrap();
-    assert_reports(&reports(), &[]);
-    factory.informer(constant(2)).unwrap();
-    assert_reports(&reports(), &["keeps its own mutation check", "keeps its own transform"]);
+/// Lists the object `web/a` in each informer that is not started yet, and returns how many there were.
+fn list_all(factory: &FactoryCore) -> usize {
+    let drives = factory.take_unstarted();
+    let count = drives.len();
+    for drive in drives {
+        TestDriver { drive, last: None, paused: None, now: Time::ZERO }.list(&["a"]);
+    }
+    count
+}
+
+#[test]
+fn transform_that_captures_values_or_is_a_pointer_gets_its_own_informer() {
+    let factory = factory();
+    let constant = |value: u8| spec().transform(move |_| Ok(value));
+    let pointer = |function: fn(DynamicObject) -> Result<u8, DecodeError>| spec().transform(function);
+    let plain = || spec().transform(|_| Ok(5));
+    let specs = [constant(1), plain(), constant(2), pointer(|_| Ok(3)), pointer(|_| Ok(4)), plain()];
+    let informers = specs.map(|spec| factory.informer(spec).unwrap());
+    assert_eq!(list_all(&factory), 5, "a function that captures nothing is shared");
+    assert_eq!(informers.map(|informer| *informer.lister().get(&key("a")).unwrap()), [1, 5, 2, 3, 4, 5]);
+}
+
+#[test]
+fn mutation_check_is_shared_only_with_the_same_function() {
+    let factory = factory();
+    let checked = |check| factory.informer(spec().transform(|_| Ok(0u8)).check_mutations(check));
+    let constant = |value: u64| MutationCheck::new(move |_: &u8| value);
+    for check in [MutationCheck::by_hash(), MutationCheck::by_hash(), constant(1), constant(2)] {
+        checked(check).unwrap();
+    }
+    assert!(matches!(checked(MutationCheck::new(|_| 0)), Err(Error::Conflict(_))));
+    assert_eq!(list_all(&factory), 3);
+}
+
+#[test]
+fn saved_state_is_loaded_even_if_the_informer_exists() {
+    let first = factory();
+    let earlier = first.informer(spec().schema("s")).unwrap();
+    TestDriver::take(&first).list(&["old"]);
+    let preloaded = || spec().schema("s").preloaded(earlier.saved().unwrap());
+
+    let plain_first = factory();
+    let informers = [spec().schema("s"), preloaded()].map(|spec| plain_first.informer(spec).unwrap());
+    assert_eq!(informers.map(|informer| informer.lister().len()), [0, 1]);
+
+    let plain_last = factory();
+    let informers = [preloaded(), spec().schema("s")].map(|spec| plain_last.informer(spec).unwrap());
+    assert_eq!(informers.map(|informer| informer.lister().len()), [1, 1]);
+    assert_eq!(list_all(&plain_last), 1);
 }
 
 #[test]

@@ -191,6 +191,7 @@ macro_rules! controller_methods {
                 /// - Add handlers in [`Operator::setup`](crate::Operator::setup), to an informer of the manager's factory. A handler
                 ///   that is added here keeps its shard from stopping, and the manager fails when that shard moves.
                 /// - Select with `labels`. With a `filter`, each start adds an informer that runs until the manager stops.
+                /// - With saved state, or a transform that captures values, each shard has its own informer, which stops with it.
                 ///
                 /// See the example on [`watches_fn`](Self::watches_fn).
                 ///

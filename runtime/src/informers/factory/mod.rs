@@ -251,13 +251,17 @@ impl FactoryCore {
     }
 
     /// Like [`informer`](Self::informer). In the factory of a shard, it returns an informer of the manager's factory.
+    ///
+    /// An informer that the next start of the shard could not use again belongs to the shard, and stops with it.
     pub(crate) fn shared_informer<T: Send + Sync + 'static>(
         &self,
         spec: InformerSpec<T>,
     ) -> Result<InformerHandle<T>, Error> {
         match self.registry.parent().zip(self.parent_shared.upgrade()) {
-            Some((registry, shared)) => registry.informer(spec, &shared, Hold::Pinned),
-            None => self.informer(spec),
+            Some((registry, shared)) if !spec.settings().needs_new_informer() => {
+                registry.informer(spec, &shared, Hold::Pinned)
+            }
+            Some(_) | None => self.informer(spec),
         }
     }
 

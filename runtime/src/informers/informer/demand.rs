@@ -14,6 +14,8 @@ pub(crate) enum Demand {
     ChildrenOf(Vec<Resource>, ChildTest),
     /// Those that pass the user's filter.
     Filtered,
+    /// All, after a function of the user's that cannot be compared with that of another request.
+    Exclusive,
 }
 
 impl Demand {
@@ -25,7 +27,7 @@ impl Demand {
     /// Adds the demand of another user. Returns false if that user needs another informer.
     pub(crate) fn include(&mut self, other: &Demand, has_started: bool) -> bool {
         match (&mut *self, other) {
-            (Demand::Filtered, _) | (_, Demand::Filtered) => return false,
+            (Demand::Filtered | Demand::Exclusive, _) | (_, Demand::Filtered | Demand::Exclusive) => return false,
             (Demand::All, _) => {}
             (Demand::ChildrenOf(known, _), Demand::ChildrenOf(more, _)) if more.iter().all(|it| known.contains(it)) => {
             }

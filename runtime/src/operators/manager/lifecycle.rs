@@ -189,6 +189,9 @@ impl ManagerCore {
         host: Box<dyn ShardHost>,
     ) -> Result<(), ManagerError> {
         let invalid = |reason| ManagerError::InvalidOptions(format!("sharding: {reason}"));
+        if spec.saved.is_some() {
+            return Err(invalid(crate::informer::SHARD_WITH_SAVED_STATE.into()));
+        }
         let group = ShardGroup::new(sharding, spec.codec.resource(), host, self.handle.factory()).map_err(invalid)?;
         if self.groups.iter().any(|other| other.key() == group.key()) {
             return Err(invalid(format!("two controllers use the name {:?}", group.key().name())));

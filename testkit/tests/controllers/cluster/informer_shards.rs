@@ -20,8 +20,9 @@ fn shards_of_one_factory_have_their_own_caches_and_load_no_state() {
     let all = factory.informer_with(maps());
     cluster.wait_idle(&factory).unwrap();
     let shard = |index| maps().shard(Shard::new(index, 2).unwrap());
-    let shards = [0, 1].map(|index| factory.informer_with(shard(index).preloaded(all.saved().unwrap())));
-    assert!(shards[0].lister().is_empty(), "the other shard's objects would be reported as deleted");
+    let preloaded = factory.try_informer(shard(0).preloaded(all.saved().unwrap()));
+    assert!(preloaded.is_err(), "the other shard's objects would be reported as deleted");
+    let shards = [0, 1].map(|index| factory.informer_with(shard(index)));
     factory.start();
     cluster.wait_idle(&factory).unwrap();
     for object in all.lister().list().iter() {

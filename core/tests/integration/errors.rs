@@ -32,7 +32,7 @@ fn all() -> Vec<Box<dyn Error>> {
         MatchesNothing.into(),
         TokenError::OtherList.into(),
         DecodeError::new("no spec").into(),
-        IndexError::Unknown("i".into()).into(),
+        IndexError::Unknown { index: "i".into(), existing: Vec::new() }.into(),
         SavedError::Line { line: 2, reason: "no key".into() }.into(),
         OverlayError::Full { key: Key::new("web", "a") }.into(),
         Unreachable::SetBack { asked: Version::new("7"), stands_for: Version::new("5") }.into(),

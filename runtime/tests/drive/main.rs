@@ -45,6 +45,13 @@ mod synced;
 mod types;
 mod unknown;
 
+/// The message of the panic that `call` must cause.
+#[track_caller]
+fn panic_of<R>(call: impl FnOnce() -> R) -> String {
+    let Err(panic) = std::panic::catch_unwind(std::panic::AssertUnwindSafe(call)) else { panic!("it has returned") };
+    *panic.downcast().unwrap()
+}
+
 fn pods() -> Resource {
     Resource::namespaced("", "v1", "pods", "Pod")
 }
@@ -255,7 +262,7 @@ fn index_that_panics_on_a_cached_object_is_refused_and_changes_nothing() {
         .unwrap_err();
     let text = error.to_string();
     assert!(text.starts_with("the function of index \"x\" panicked on web/b: ") && text.contains("no b"), "{text}");
-    assert!(informer.by_index("x").try_get("").is_err(), "there is no such index");
+    assert!(informer.by_index_of::<String>("x").is_err(), "there is no such index");
     driver.watch("MODIFIED", "b", 6, "");
     assert_eq!(versions(&informer), ["web/a@5", "web/b@6"]);
     informer.try_index("x", |object: &Obj<DynamicObject>| vec![object.key().name().to_string()]).unwrap();
@@ -417,7 +424,7 @@ fn equivalent_selectors_share_an_informer_and_other_types_do_not() {
     let again = factory.informer(labelled("a in (x,y),b=2")).unwrap();
     assert!(again.by_index("mine").try_get("").is_ok(), "the same cache");
     let other = factory.informer(labelled("a in (x,y),b=2").transform(|_| Ok(7))).unwrap();
-    assert!(other.by_index("mine").try_get("").is_err(), "another type is another cache");
+    assert!(other.by_index_of::<String>("mine").is_err(), "another type is another cache");
     let drives = factory.take_unstarted();
     assert_eq!(drives.len(), 2);
     // Every setting must match, including the tuning.
@@ -660,9 +667,9 @@ fn index_is_queried_with_its_value_type() {
 
     // An old handle does not read a new index of the same name and another type.
     informer.remove_index("length").unwrap();
-    assert!(by_length.values().is_empty() && by_length.try_get(&1).is_err());
+    assert!(by_length.try_get(&1).is_err());
     informer.index("length", |_: &Obj<DynamicObject>| "no number");
-    assert!(by_length.values().is_empty() && by_length.try_get(&1).is_err());
+    assert!(by_length.try_get(&1).is_err());
 }
 
 #[test]

@@ -330,34 +330,30 @@ fn label_index_is_shared_unless_a_function_has_its_name() {
 }
 
 #[test]
-fn reading_an_unknown_index_warns_once_for_each_name() {
-    let warnings = Arc::new(Mutex::new(Vec::new()));
-    let lines = Arc::clone(&warnings);
-    let factory = factory_with(FactoryOptions::observed(Arc::new(move |observed| {
-        if observed.is_failure() {
-            lines.lock().push(observed.to_string());
-        }
-    })));
-    let informer = factory.informer(spec()).unwrap();
+fn misspelt_index_name_panics_with_the_names_that_exist() {
+    let informer = factory().informer(spec()).unwrap();
     informer.label_index("l");
+    let expected = r#"there is no index "l": add it to the informer first, or use one of ["namespace", "label:l"]"#;
+    assert_eq!(panic_of(|| informer.by_index("l")), format!("pods: {expected}"));
+    assert_eq!(informer.by_index_of::<String>("l").unwrap_err().to_string(), expected);
+}
+
+#[test]
+fn reading_a_removed_index_panics_until_it_is_added_again() {
+    let factory = factory();
+    let informer = factory.informer(spec()).unwrap();
+    let index = informer.label_index("l");
     TestDriver::take(&factory).list(&["a"]);
-
-    let misnamed = informer.by_index("l");
-    assert!(misnamed.try_get("").is_err());
-    assert_eq!(informer.by_index("label:l").count(""), 1);
-    assert!(warnings.lock().is_empty(), "only a read that hides the error warns");
-    assert!(misnamed.get("").is_empty() && informer.by_index("l").get("").is_empty());
-    let expected = "pods: a read found nothing, because there is no index \"l\": add it to the informer first; \
-        its indexes are [namespace, label:l]";
-    assert_eq!(*warnings.lock(), [expected]);
-
-    assert!(informer.by_index("keys").keys("").is_empty() && informer.by_index("values").values().is_empty());
-    assert_eq!(informer.by_index("count").count(""), 0);
-    assert_eq!(warnings.lock().len(), 4);
-    for number in 0..100 {
-        informer.by_index(&format!("computed-{number}")).get("");
-    }
-    assert_eq!(warnings.lock().len(), 64);
+    informer.remove_index("label:l").unwrap();
+    let panics = [
+        panic_of(|| index.get("")),
+        panic_of(|| index.keys("")),
+        panic_of(|| index.count("")),
+        panic_of(|| index.values()),
+    ];
+    assert!(panics.iter().all(|panic| panic.starts_with(r#"pods: there is no index "label:l""#)), "{panics:?}");
+    informer.label_index("l");
+    assert_eq!(index.count(""), 1);
 }
 
 #[test]

@@ -5,6 +5,7 @@ use crate::object::{Key, Meta, Obj, Object};
 use alloc::format;
 use alloc::string::String;
 use alloc::sync::Arc;
+use alloc::vec::Vec;
 use core::{fmt, hint};
 
 /// The name of the namespace index, as in client-go.
@@ -195,7 +196,12 @@ pub enum IndexError {
     /// An index with this name already exists. It is unchanged.
     Exists(String),
     /// There is no index of this name.
-    Unknown(String),
+    Unknown {
+        /// The requested name.
+        index: String,
+        /// The names of the indexes that exist.
+        existing: Vec<String>,
+    },
     /// The values of this index are of another type.
     OtherType {
         /// The name of the index.
@@ -220,7 +226,9 @@ impl fmt::Display for IndexError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             IndexError::Exists(name) => write!(f, "there is an index {name:?} already: pick another name"),
-            IndexError::Unknown(name) => write!(f, "there is no index {name:?}: add it to the informer first"),
+            IndexError::Unknown { index, existing } => {
+                write!(f, "there is no index {index:?}: add it to the informer first, or use one of {existing:?}")
+            }
             IndexError::OtherType { index, holds, asked } => write!(
                 f,
                 "index {index:?} holds values of type {holds}, not {asked}: ask for that type, or for String, which reads \

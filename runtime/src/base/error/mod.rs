@@ -446,7 +446,7 @@ mod tests {
             Error::Stopped,
             Error::StillRunning(1),
             Error::Conflict(conflict),
-            Error::Index(IndexError::Unknown("i".into())),
+            Error::Index(IndexError::Unknown { index: "i".into(), existing: Vec::new() }),
             "a in (b".parse::<LabelSelector>().unwrap_err().into(),
             "a=-".parse::<LabelSelector>().unwrap_err().into(),
             "a/b/c".parse::<Key>().unwrap_err().into(),

@@ -7,7 +7,7 @@ use informer_core::Escaped;
 use informer_core::controller::{Finished, Overdue, OwnerScopeError, Verdict};
 use informer_core::informer::Notice;
 use informer_core::listener::Notification;
-use informer_core::store::{BadItem, IndexError};
+use informer_core::store::BadItem;
 use informer_core::wire::Request;
 use informer_core::{Key, KeyRef, VersionRef};
 use std::fmt;
@@ -230,16 +230,6 @@ pub enum Observed<'a> {
         /// The keys that wait for a worker.
         waiting: usize,
     },
-    /// A read found nothing because its index does not exist, or has another value type. Reported once for each name.
-    #[non_exhaustive]
-    IndexUnreadable {
-        /// What the informer reads.
-        subject: &'a str,
-        /// What `Index::try_get` would have returned.
-        error: &'a IndexError,
-        /// The names of the informer's indexes.
-        indexes: &'a [String],
-    },
     /// A stop has timed out while this handler was still running.
     #[non_exhaustive]
     HandlerStuck {
@@ -362,7 +352,6 @@ impl Observed<'_> {
             | Observed::WorkersBusy { .. }
             | Observed::ChildRewritten { .. }
             | Observed::StatusRewritten { .. }
-            | Observed::IndexUnreadable { .. }
             | Observed::HandlerStuck { .. }
             | Observed::OwnerScope(_)
             | Observed::Ignored(_) => true,
@@ -483,9 +472,6 @@ impl Observed<'_> {
             }
             Observed::RolloutChanged { controller, key, reason, revisions } => {
                 write!(f, "controller of {controller}: the rollout of {key} is {reason}: {revisions}")
-            }
-            Observed::IndexUnreadable { subject, error, indexes } => {
-                write!(f, "{subject}: a read found nothing, because {error}; its indexes are [{}]", indexes.join(", "))
             }
             Observed::HandlerStuck { subject, handler, .. } => {
                 write!(f, "{subject}: the stop timed out, and handler {handler} has not returned")

@@ -69,7 +69,6 @@ pub(crate) fn observed(observed: &Observed<'_>) {
         | Observed::SlowReconcile { .. }
         | Observed::ChildRewritten { .. }
         | Observed::StatusRewritten { .. }
-        | Observed::IndexUnreadable { .. }
         | Observed::OwnerScope(_)
         | Observed::HandlerPanic { .. }
         | Observed::HandlerDisconnected { .. }

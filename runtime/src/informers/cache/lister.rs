@@ -6,7 +6,6 @@
 use crate::cache::page_views::ListScope;
 use crate::cache::pages::{Page, Pages};
 use crate::cache::store::SharedStore;
-use crate::observe::Observed;
 use crate::observe::trace::note_lookup;
 use crate::sync::Arc;
 use informer_core::lister::{Detached, HANDLES_AT_ONCE, Lister as CoreLister, Objects, TokenError, View};
@@ -268,6 +267,9 @@ impl<T> fmt::Debug for Lister<T> {
 
 /// Reads one index whose values have type `V`. Every index can be read as `String`.
 ///
+/// A read **panics** if the index was removed, or added again with another value type, because an empty result would be
+/// wrong. [`try_get`](Self::try_get) returns an error instead.
+///
 /// ```
 /// # use informer_runtime::exports as informer_tokio;
 /// use informer_tokio::{DynamicObject, InformerHandle, Meta, Object};
@@ -305,12 +307,12 @@ impl<T, V: IndexValue> Index<T, V> {
         &self.name
     }
 
-    /// The objects indexed under `value`. If the index does not exist, the result is empty and a warning is logged once.
-    /// [`try_get`](Self::try_get) returns an error instead.
+    /// The objects indexed under `value`.
     ///
     /// See the example on [`Index`].
+    #[track_caller]
     pub fn get(&self, value: &V::Query) -> Objects<T> {
-        self.try_get(value).inspect_err(|error| self.report_unreadable(error)).unwrap_or_default()
+        self.or_panic(self.try_get(value))
     }
 
     /// The objects that have `value`.
@@ -327,6 +329,7 @@ impl<T, V: IndexValue> Index<T, V> {
 
     /// The keys of the objects that have `value`, sorted.
     #[doc(alias = "IndexKeys")]
+    #[track_caller]
     pub fn keys(&self, value: &V::Query) -> Vec<Key> {
         let mut keys: Vec<Key> = self.get(value).iter().map(|object| object.key().to_key()).collect();
         keys.sort_unstable();
@@ -336,16 +339,17 @@ impl<T, V: IndexValue> Index<T, V> {
     /// How many objects have `value`.
     ///
     /// See the example on [`Index`].
+    #[track_caller]
     pub fn count(&self, value: &V::Query) -> usize {
         let text = V::to_text(value);
         let count = |store: &Store<T>| {
             store.check_value_type::<V>(&self.name)?;
             Ok::<_, IndexError>(store.by_index(&self.name, &text)?.len())
         };
-        self.store.read(count).inspect_err(|error| self.report_unreadable(error)).unwrap_or(0)
+        self.or_panic(self.store.read(count))
     }
 
-    /// A sorted snapshot of the values in use, or nothing if the index was removed. Values are copied a few thousand at
+    /// A sorted snapshot of the values in use. Values are copied a few thousand at
     /// a time to avoid blocking the informer. The copy restarts if the set of values changes, and the ninth attempt
     /// copies all at once.
     ///
@@ -353,6 +357,7 @@ impl<T, V: IndexValue> Index<T, V> {
     ///
     /// If `V` is a custom type whose `from_text` rejects the output of its `to_text`.
     #[doc(alias = "ListIndexFuncValues")]
+    #[track_caller]
     pub fn values(&self) -> Vec<V> {
         let mut walk = ValueWalk::default();
         let mut step = || {
@@ -361,20 +366,16 @@ impl<T, V: IndexValue> Index<T, V> {
                 walk.step(store, &self.name, HANDLES_AT_ONCE)
             })
         };
-        loop {
-            match step().inspect_err(|error| self.report_unreadable(error)) {
-                Ok(true) => {}
-                Ok(false) => return walk.into_values(),
-                Err(_) => return Vec::new(),
-            }
-        }
+        while self.or_panic(step()) {}
+        walk.into_values()
     }
 
-    #[cold]
-    fn report_unreadable(&self, error: &IndexError) {
-        let indexes: Vec<String> = self.store.inspect(|store| store.index_names().map(String::from).collect());
-        let warning = Observed::IndexUnreadable { subject: self.store.name(), error, indexes: &indexes };
-        self.store.index_warnings.report_once(&self.name, &warning);
+    #[track_caller]
+    fn or_panic<R>(&self, read: Result<R, IndexError>) -> R {
+        match read {
+            Ok(result) => result,
+            Err(error) => panic!("{}: {error}", self.store.name()),
+        }
     }
 }
 

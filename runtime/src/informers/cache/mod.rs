@@ -1,7 +1,6 @@
 //! The cache behind its lock, and the ways to read it.
 
 pub mod compact;
-pub(crate) mod index_warnings;
 pub mod indexer;
 pub(crate) mod key_watch;
 pub mod lister;

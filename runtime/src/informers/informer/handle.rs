@@ -111,7 +111,7 @@ impl<T: Send + Sync + 'static> InformerHandle<T> {
         Ok(Index::new(Arc::clone(&self.0.store), name))
     }
 
-    /// Removes an index.
+    /// Removes an index. Reads through its [`Index`] handles panic until it is added again.
     ///
     /// # Errors
     ///
@@ -120,14 +120,21 @@ impl<T: Send + Sync + 'static> InformerHandle<T> {
         self.0.store.remove_index(name)
     }
 
-    /// Returns a handle that queries the index `name` with strings. The index need not exist yet: until it does,
-    /// [`Index::get`] finds nothing and warns once, and [`Index::try_get`] fails. [`by_index_of`](Self::by_index_of)
-    /// checks at once.
+    /// Returns a handle that queries the existing index `name` with strings.
     ///
     /// A namespaced informer has the index `namespace`. That of [`label_index`](Self::label_index) is `label:<label>`.
+    ///
+    /// # Panics
+    ///
+    /// If no index has this name. The message lists those that exist. [`by_index_of`](Self::by_index_of) returns an error
+    /// instead.
     #[doc(alias = "NamespaceIndex", alias = "MetaNamespaceIndexFunc")]
+    #[track_caller]
     pub fn by_index(&self, name: &str) -> Index<T> {
-        Index::new(Arc::clone(&self.0.store), name.to_string())
+        match self.by_index_of(name) {
+            Ok(index) => index,
+            Err(error) => panic!("{}: {error}", self.0.status.subject),
+        }
     }
 
     /// Returns a handle to an existing index with values of type `V`.
@@ -299,7 +306,7 @@ impl<T: Object> InformerHandle<T> {
             Err(Error::Index(IndexError::Exists(name)))
                 if self.0.store.inspect(|store| has_label_index(store, label)) =>
             {
-                Ok(self.by_index(&name))
+                self.by_index_of(&name)
             }
             result => result,
         }

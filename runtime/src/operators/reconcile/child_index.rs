@@ -69,13 +69,13 @@ impl<K: Object + Serialize> Objects for InformerHandle<K> {
     }
 
     fn children(&self, parent_uid: &str, manager: &str) -> Result<Vec<KeyAndObject>, Error> {
-        let controlled = self.by_index(OWNER_INDEX).try_get(parent_uid)?;
+        let controlled = self.by_index_of::<String>(OWNER_INDEX)?.try_get(parent_uid)?;
         let children = controlled.iter().filter(|child| is_child_of(child.metadata(), manager));
         Ok(children.map(|child| (child.key().to_key(), Box::new(child.clone()) as _)).collect())
     }
 
     fn orphans(&self, parent: &Key, manager: &str) -> Result<Vec<KeyAndObject>, Error> {
-        let index = self.by_index(OWNER_INDEX);
+        let index = self.by_index_of::<String>(OWNER_INDEX)?;
         // The query only narrows the search, by the rarest part of the parent's key.
         let orphans = index.try_get(&restored_index_query(parent.borrowed(), &|value| index.count(value)))?;
         let is_similar = |child: &&Obj<K>| {
@@ -92,7 +92,7 @@ impl<K: Object + Serialize> Objects for InformerHandle<K> {
     fn unwanted(&self, parent: &Parent, is_wanted: &dyn Fn(&Key) -> bool) -> Result<Vec<Unwanted>, Error> {
         let undecodable = self.0.store.undecodable();
         let mut unwanted = Vec::new();
-        for child in self.by_index(OWNER_INDEX).try_get(&parent.reference.uid)?.iter() {
+        for child in self.by_index_of::<String>(OWNER_INDEX)?.try_get(&parent.reference.uid)?.iter() {
             let key = child.key().to_key();
             // If the latest state does not decode, the index has an outdated one.
             let is_outdated = || undecodable.iter().any(|bad| *bad.key() == key);
@@ -109,7 +109,12 @@ impl<K: Object + Serialize> Objects for InformerHandle<K> {
     }
 
     fn shared(&self, manager: &str) -> Result<Vec<Key>, Error> {
-        Ok(self.by_index(OWNER_INDEX).try_get(manager)?.iter().map(|object| object.key().to_key()).collect())
+        Ok(self
+            .by_index_of::<String>(OWNER_INDEX)?
+            .try_get(manager)?
+            .iter()
+            .map(|object| object.key().to_key())
+            .collect())
     }
 
     fn as_cached(&self, object: &dyn Any) -> Option<Box<dyn Cached>> {
@@ -117,7 +122,7 @@ impl<K: Object + Serialize> Objects for InformerHandle<K> {
     }
 
     fn unlocated_parents(&self, namespace: &str) -> Result<Vec<String>, Error> {
-        let children = self.by_index(OWNER_INDEX).try_get(&unlocated(namespace))?;
+        let children = self.by_index_of::<String>(OWNER_INDEX)?.try_get(&unlocated(namespace))?;
         Ok(children.iter().filter_map(|child| unlocated_parent(child.metadata()).map(String::from)).collect())
     }
 }

@@ -7,6 +7,7 @@ use super::kinds::ChildKind;
 use super::run::{AnyParent, Membership};
 use crate::cache::lister::{Index, Lister};
 use crate::clock::system_wall_clock;
+use crate::error::Error;
 use crate::informer::InformerHandle;
 use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::sync::{Arc, Mutex};
@@ -16,6 +17,7 @@ use informer_core::__private::rollout::{
     Census, ParentCache, ROLLOUT_FIELDS, RolloutPhase, RolloutRules, RolloutState, Slots,
 };
 use informer_core::object::Meta;
+use informer_core::store::IndexError;
 use informer_core::{Key, Obj, Object, Resource, Version};
 use serde::Serialize;
 use serde_json::Value;
@@ -105,8 +107,11 @@ impl Fleet {
                 indexing.index_values(&parent.masked(ROLLOUT_FIELDS).unwrap_or_default())
             }
         };
-        // This fails if an earlier controller of the informer has added the same index.
-        _ = informer.try_index(&name, values);
+        match informer.try_index(&name, values) {
+            // An earlier controller of the informer may have added the same index.
+            Ok(_) | Err(Error::Index(IndexError::Exists(_))) => {}
+            Err(error) => panic!("the rollout cannot count its parents: {error}"),
+        }
 
         let parents = Indexed {
             resource: informer.resource().clone(),

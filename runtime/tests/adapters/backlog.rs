@@ -274,16 +274,14 @@ fn drain_that_has_timed_out_still_finishes_the_handler() {
 }
 
 #[test]
-fn stuck_detached_handler_of_a_manager_does_not_keep_the_runtime_from_ending() {
+fn stuck_handler_of_a_manager_does_not_keep_the_runtime_from_ending() {
     for run in [on_runtime, on_single_thread] {
         let (sender, stuck) = mpsc::channel();
         let program: Box<dyn FnOnce() + Send> = Box::new(move || {
             let served = serve();
             put(&served, "web/a", "1");
             let options = ManagerOptions::new().handle_signals(false).shutdown_timeout(Duration::from_millis(10));
-            let mut factory = FactoryOptions::default();
-            factory.detach_callbacks = true;
-            let manager = Manager::new(client(&served), options.factory(factory)).unwrap();
+            let manager = Manager::new(client(&served), options).unwrap();
             let log = Log::default();
             sender.send(blocked_handler(&manager.factory().informer(), "stuck", &log)).unwrap();
             let handle = manager.handle();

@@ -119,8 +119,7 @@ macro_rules! factory_methods {
                 /// # Errors
                 ///
                 /// - [`Error::StillRunning`] if user code is still running after `within`. A warning names each handler that has not
-                ///   returned. You can call `stop` again. Dropping a tokio runtime waits for a blocked callback too, unless
-                ///   [`FactoryOptions::detach_callbacks`] is set.
+                ///   returned. You can call `stop` again.
                 /// - [`Error::WouldDeadlock`] inside a handler or reconciler, and nothing is stopped. Use
                 ///   [`request_stop`](Self::request_stop) there.
                 #[doc(alias = "Shutdown")]

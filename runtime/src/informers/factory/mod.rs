@@ -79,8 +79,6 @@ pub struct FactoryCore {
     pub(crate) needs_fresh_caches: bool,
     /// The factory's manager continues as a standby after losing a Lease.
     pub(crate) rejoins: bool,
-    #[cfg(feature = "async")]
-    pub(crate) detaches_callbacks: bool,
     pub(crate) client: Option<AnyClient>,
     pub(crate) records_runs: bool,
     /// Set if its manager makes a plan.
@@ -138,8 +136,6 @@ impl FactoryCore {
             fresh: Arc::new(AtomicBool::new(!options.needs_fresh_caches)),
             needs_fresh_caches: options.needs_fresh_caches,
             rejoins: options.rejoins,
-            #[cfg(feature = "async")]
-            detaches_callbacks: options.detach_callbacks,
             client: options.client,
             records_runs: options.records_runs,
             plan: Arc::default(),

@@ -33,11 +33,6 @@ pub struct FactoryOptions {
     /// A cache with 1,000 objects of a type of at least 1 KiB, such as whole Pods, also decodes its updates on these
     /// threads, so that the process does not grow. They then stay until the factory stops.
     pub decode_threads: Option<usize>,
-    /// On tokio, runs `handle` callbacks, predicates and mappers on threads of the library, so that a stuck one does not keep
-    /// the process from exiting. By default they use the runtime's blocking pool, which dropping the runtime waits for.
-    ///
-    /// They stay in the runtime's context, but its thread hooks and its limit of blocking threads no longer apply to them.
-    pub detach_callbacks: bool,
     /// Replaces the system's wall clock, for tests of a suspended machine. A reading that panics is skipped.
     pub wall_clock: Option<WallClock>,
     /// The asynchronous runtime whose tasks drive the informers. For adapters.

@@ -206,7 +206,7 @@ fn dropping_deliveries_removes_the_handler_and_resumes_the_informer() {
 }
 
 #[test]
-fn request_for_an_existing_informer_drops_its_spec_outside_the_lock() {
+fn refused_request_drops_its_spec_outside_the_lock() {
     let factory = factory();
     let (namespaces, lease) = factory.lease(spec().namespace("other")).unwrap();
     let namespaces = Leased::new(namespaces, lease);
@@ -215,12 +215,12 @@ fn request_for_an_existing_informer_drops_its_spec_outside_the_lock() {
         let namespaces = namespaces.clone();
         spec().transform(move |object| Ok((namespaces.lister().len(), object)))
     };
-    let first = factory.informer(make_spec()).unwrap();
-    let second = factory.informer(make_spec()).unwrap();
-    let refused = factory.informer(make_spec().strict());
-    assert!(refused.is_err() && first.lister().len() == second.lister().len());
+    factory.informer(make_spec()).unwrap();
+    let refused = make_spec();
     drop(namespaces);
     assert_eq!(factory.take_unstarted().len(), 2, "the transform holds a lease");
+    factory.request_stop();
+    assert!(matches!(factory.informer(refused), Err(Error::Stopped)));
 }
 
 /// A value that counts its drops, and panics in them while it is armed.

@@ -213,5 +213,5 @@ fn two_requests_for_one_informer_must_agree_on_the_check() {
     factory.informer(spec().transform(transform)).unwrap();
     let other = spec().transform(transform).check_mutations(MutationCheck::by_hash());
     let error = factory.informer(other).unwrap_err().to_string();
-    assert!(error.contains("another \"mutation check\": it has none, but every 1s was requested"), "{error}");
+    assert!(error.contains("another \"mutation check\": it has none, but every 1s, by "), "{error}");
 }

@@ -3,8 +3,8 @@
 use super::*;
 use informer_core::Version;
 use informer_core::store::Lookup;
-use informer_runtime::ErrorKind;
 use informer_runtime::cache::lister::Lister;
+use informer_runtime::exports::ErrorKind;
 use informer_runtime::informer::manual::FedSpec;
 
 /// The variant, or the cause of `Unknown` without its opening and the last failure.

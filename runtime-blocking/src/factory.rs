@@ -22,7 +22,7 @@ use std::time::Duration;
 /// requested.
 ///
 /// A factory is cheap to clone. Dropping the last clone [stops everything](Factory::request_stop): informers, listers and
-/// controllers do not keep it running.
+/// controllers do not keep it running. Unless it was stopped first, a read of a cache more than 10 s later panics.
 ///
 /// # Testing a controller without a server
 ///

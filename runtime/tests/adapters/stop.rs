@@ -174,6 +174,8 @@ fn dropping_the_factory_degrades_its_informers_at_once_and_warns_once() {
         assert!(since.is_some() && maps.has_synced());
         eventually("every task has ended", || lives.count() == 0);
         assert_eq!((maps.degraded_since(), maps.lister().len()), (since, 1));
+        let missing = maps.lister().lookup(&Key::new("web", "b"));
+        assert!(format!("{missing:?}").contains("its factory was dropped"), "{missing:?}");
         let warning = "the factory was dropped, which stops 1 informer(s) and 0 controller(s); keep it alive, or call stop() first";
         assert_eq!(warnings.lines(), [warning]);
     });

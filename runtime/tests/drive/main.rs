@@ -26,6 +26,7 @@ mod copies;
 mod drops;
 mod feed;
 mod forms;
+mod frozen;
 mod handler_warnings;
 mod handlers;
 mod inside;

@@ -131,6 +131,7 @@ macro_rules! factory_methods {
                 ///
                 /// It costs each informer a consistent read. A [`Manager`](crate::Manager) does this when it starts to lead; call it if you
                 /// have your own election. Manually populated informers and forbidden namespaces of a multi-namespace informer are skipped.
+                /// A lookup in such a namespace returns [`Lookup::Unknown`](crate::Lookup::Unknown) for a missing object.
                 ///
                 /// # Errors
                 ///
@@ -322,7 +323,8 @@ macro_rules! async_factory {
         /// often it is requested.
         ///
         /// A factory is cheap to clone. Dropping the last clone [stops everything](Factory::request_stop): informers,
-        /// listers and controllers do not keep it running. It can be dropped outside the async runtime.
+        /// listers and controllers do not keep it running. Unless it was stopped first, a read of a cache more than 10 s
+        /// later panics. It can be dropped outside the async runtime.
         ///
         /// ```no_run
         #[doc = $crate::doc_use!("Client, DynamicObject, Error, Factory, Resource")]

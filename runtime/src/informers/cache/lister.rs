@@ -20,6 +20,9 @@ use std::marker::PhantomData;
 ///
 /// Get one from [`informer.lister()`](crate::informer::InformerHandle::lister).
 ///
+/// A lister does not keep its informer running. If the factory, or the informer's last `Leased` handle, is dropped without a
+/// stop, a read more than 10 s later **panics**. After `stop` or `request_stop`, the frozen cache stays readable.
+///
 /// ```
 /// # use informer_runtime::exports as informer_tokio;
 /// use informer_tokio::{DynamicObject, Error, Key, Lister, Lookup};
@@ -261,7 +264,8 @@ impl<T: Object> Lister<T> {
 
 impl<T> fmt::Debug for Lister<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "lister of {} objects", self.len())
+        let count = self.store.inspect(|store| CoreLister::new(store).select_namespace(self.scope()).count());
+        write!(f, "lister of {count} objects")
     }
 }
 

@@ -4,13 +4,18 @@ use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::sync::{Mutex, OnceLock};
 use std::panic::AssertUnwindSafe;
 
-/// One callback for the first read of a cache, and one for every read.
+type Check = OnceLock<AssertUnwindSafe<Box<dyn Fn() + Send + Sync>>>;
+
+/// One callback for the first read of a cache, and two for every read.
 #[derive(Default)]
-pub(super) struct ReadHooks {
+pub(crate) struct ReadHooks {
     /// True while `on_first_read` is set, so that later reads do not take its lock.
     awaits_first_read: AtomicBool,
     on_first_read: Mutex<Option<Box<dyn FnOnce() + Send>>>,
-    on_every_read: OnceLock<AssertUnwindSafe<Box<dyn Fn() + Send + Sync>>>,
+    /// True once one of the checks is set.
+    has_checks: AtomicBool,
+    on_every_read: Check,
+    after_drop: Check,
 }
 
 impl ReadHooks {
@@ -22,13 +27,28 @@ impl ReadHooks {
     /// Only the first call has an effect.
     pub(super) fn set_on_every_read(&self, check: Box<dyn Fn() + Send + Sync>) {
         _ = self.on_every_read.set(AssertUnwindSafe(check));
+        self.has_checks.store(true, Ordering::Release);
+    }
+
+    /// Sets the check of an informer whose owner was dropped. It may panic.
+    pub(crate) fn set_after_drop(&self, check: Box<dyn Fn() + Send + Sync>) {
+        _ = self.after_drop.set(AssertUnwindSafe(check));
+        self.has_checks.store(true, Ordering::Release);
+    }
+
+    fn run_checks(&self) {
+        for check in [&self.on_every_read, &self.after_drop] {
+            if let Some(AssertUnwindSafe(check)) = check.get() {
+                check();
+            }
+        }
     }
 
     /// Runs the callbacks for one read.
     #[inline]
-    pub(super) fn run(&self) {
-        if let Some(AssertUnwindSafe(check)) = self.on_every_read.get() {
-            check();
+    pub(crate) fn run(&self) {
+        if self.has_checks.load(Ordering::Acquire) {
+            self.run_checks();
         }
         if self.awaits_first_read.load(Ordering::Acquire) {
             self.awaits_first_read.store(false, Ordering::Release);

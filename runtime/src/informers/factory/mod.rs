@@ -28,7 +28,7 @@ use crate::informer::manual::{FedSpec, Feeder};
 use crate::informer::namespaces::{NamespaceSet, Namespaces, SetKind, checked_names};
 use crate::informer::rollbacks::SharedRollbacks;
 use crate::informer::source::Source;
-use crate::informer::{FactoryShared, Health, InformerHandle, InformerSpec};
+use crate::informer::{Abandoned, FactoryShared, Health, InformerHandle, InformerSpec};
 use crate::observe::panics::PanicLog;
 use crate::observe::trace::Trace;
 use crate::observe::{Gate, Observed, Observer};
@@ -416,8 +416,12 @@ impl FactoryCore {
         self.request_stop();
     }
 
-    /// The last handle to the factory is being dropped. Reports what that stops, unless a stop was requested.
+    /// The last handle to the factory is being dropped. Unless a stop was requested, this reports what the drop stops, and
+    /// makes late reads of the caches panic.
     pub fn report_drop(&self) {
+        for cache in self.registry.own_caches() {
+            cache.abandon(Abandoned::Factory);
+        }
         let controllers = self.dependents().iter().filter(|controller| !controller.is_stopping()).count();
         let informers = self.registry.statuses().iter().filter(|status| status.started.load(Ordering::Acquire)).count();
         if !self.is_stopping() && controllers + informers > 0 {

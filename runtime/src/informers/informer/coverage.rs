@@ -47,9 +47,14 @@ impl Coverage {
     /// Returns why the object may exist, or `None` if it is gone.
     fn explain(&self, miss: Miss<'_>) -> Option<UnknownCause> {
         let status = &self.status;
-        let (why, failure) = match self.watch_of(miss.key.namespace()) {
+        let watch = self.watch_of(miss.key.namespace());
+        if !matches!(watch, WatchOf::Nothing)
+            && let Some(why) = self.unrequested_end()
+        {
+            return Some(self.cause(miss, why, None));
+        }
+        let (why, failure) = match watch {
             WatchOf::Nothing => return None,
-            _ if status.has_died() => ("its driver has panicked, or its async runtime has shut down", None),
             WatchOf::Namespace(namespace) if namespace.is_ready() => return None,
             WatchOf::Namespace(namespace) if namespace.forbidden => ("the namespace is forbidden", namespace.failure),
             WatchOf::Namespace(namespace) => ("the namespace has not synced", namespace.failure),
@@ -65,6 +70,12 @@ impl Coverage {
             Watched::Namespace(_) => WatchOf::Nothing,
             Watched::Namespaces(statuses) => statuses.watch_of(namespace),
         }
+    }
+
+    /// Why the informer has ended, unless the program has stopped it.
+    fn unrequested_end(&self) -> Option<&'static str> {
+        let abandoned = self.status.abandoned.get().map(|cause| cause.describe());
+        abandoned.or(self.status.has_died().then_some("its driver has panicked, or its async runtime has shut down"))
     }
 
     /// Why an informer with one watch may lack objects.

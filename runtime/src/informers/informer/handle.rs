@@ -197,7 +197,7 @@ impl<T: Send + Sync + 'static> InformerHandle<T> {
     }
 
     /// Since when the cache may be stale: the first [failure](Self::last_failure) since a watch was last open, or the stop
-    /// of the informer. Dropping its factory is a stop too. The cache stays readable.
+    /// of the informer. Dropping its factory is a stop too.
     ///
     /// See the example on [`InformerHandle`].
     pub fn degraded_since(&self) -> Option<Instant> {
@@ -217,8 +217,9 @@ impl<T: Send + Sync + 'static> InformerHandle<T> {
     /// Calls `f` with the store under its read lock. Keep `f` short, and read only from its argument: a lister may
     /// deadlock there behind a waiting writer. Calls that change a cache or wait for one return an error inside `f`.
     pub fn read<R>(&self, f: impl FnOnce(&Store<T>) -> R) -> R {
+        self.0.store.read_hooks.run(); // first, because they exempt a thread that holds a lock
         let _store = lock_order::enter(Held::Store(Arc::clone(&self.0.status.subject)));
-        self.0.store.read(f)
+        self.0.store.inspect(f)
     }
 
     /// Returns the current cache, for [`InformerSpec::preloaded`](super::InformerSpec::preloaded) in a later run;

@@ -1,5 +1,6 @@
 //! An informer's phase, health and lifecycle flags.
 
+use super::abandoned::Abandoned;
 use super::demand::Demand;
 use super::freshness::Freshness;
 use super::probe::Probes;
@@ -45,6 +46,8 @@ pub(crate) struct Status {
     pub(crate) stopped: AtomicBool,
     /// Set before `stopped`.
     ending: OnceLock<Ending>,
+    /// Set if a drop has requested the stop.
+    pub(super) abandoned: OnceLock<Abandoned>,
     pub(crate) phase: Mutex<Phase>,
     pub(crate) failure: Mutex<Option<Failure>>,
     pub(crate) health: SharedHealth,
@@ -146,6 +149,7 @@ impl Status {
             is_forbidden: AtomicBool::new(false),
             stopped: AtomicBool::new(false),
             ending: OnceLock::new(),
+            abandoned: OnceLock::new(),
             phase: Mutex::new(Phase::Idle),
             failure: Mutex::new(None),
             health: SharedHealth::default(),

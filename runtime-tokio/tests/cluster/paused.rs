@@ -293,6 +293,25 @@ async fn quiet_watch_of_a_custom_source_stays_open() {
     assert!(maps.last_failure().is_none() && maps.degraded_since().is_none());
 }
 
+#[test]
+fn informer_is_degraded_while_its_current_thread_runtime_is_not_driven() {
+    let runtime = Builder::new_current_thread().enable_all().start_paused(true).build().unwrap();
+    let _entered = runtime.enter();
+    let script = crate::support::source::SourceScript::with_objects(1);
+    let spec = informer_tokio::InformerSpec::<crate::support::ConfigMap>::new();
+    let maps = informer_tokio::RunningInformer::start_from(script, spec, |_| {}).unwrap();
+    runtime.block_on(sleep(HOUR));
+    assert_eq!(maps.degraded_since(), None);
+
+    // The first poll moves the clock, and no task runs outside `block_on`.
+    let mut context = std::task::Context::from_waker(std::task::Waker::noop());
+    _ = std::pin::pin!(tokio::time::advance(HOUR)).poll(&mut context);
+    assert!(maps.degraded_since().is_some_and(|since| Instant::now().into_std() - since >= HOUR));
+
+    runtime.block_on(sleep(ROUNDING));
+    assert_eq!(maps.degraded_since(), None);
+}
+
 #[tokio::test(start_paused = true)]
 async fn slow_reconcile_is_logged_by_key_each_time_its_age_doubles() {
     let (sender, mut lines) = unbounded_channel();

@@ -92,3 +92,49 @@ fn cache_stays_readable_if_it_was_stopped_before_the_drop_or_is_fed() {
     advance(3_600);
     assert_eq!(look_up(&informer.lister(), "web/a"), "gone");
 }
+
+/// Synced informers whose drivers are registered as an adapter does it. The first one has the factory's timer.
+fn synced<const N: usize>(
+    factory: &FactoryCore,
+) -> [(InformerHandle<DynamicObject>, TestDriver, impl Sized + use<N>); N] {
+    std::array::from_fn(|number| {
+        let informer = factory.informer(spec().namespace("web").labels(&format!("l!={number}").parse().unwrap()));
+        let mut driver = TestDriver::take(factory);
+        let guard = driver.drive.register_waker(std::task::Waker::noop().clone());
+        driver.list(&["a"]);
+        (informer.unwrap(), driver, guard)
+    })
+}
+
+#[test]
+fn informers_are_unhealthy_while_their_drivers_are_not_run() {
+    let factory = factory();
+    let [(_, mut timekeeper, _first), (idle, _driver, _second)] = synced(&factory);
+    let (_, feeder) = factory.fed(FedSpec::<u8>::of(pods())).unwrap();
+    feeder.list([], Version::new("1")).unwrap();
+    let healthy = || factory.health().informers.iter().filter(|informer| informer.is_healthy()).count();
+
+    // Each timer is 4 s late, and the second driver never runs.
+    for _ in 0..10 {
+        advance(14);
+        assert_eq!((healthy(), idle.degraded_since()), (3, None));
+        timekeeper.process_at(factory.clock().now(), IoEvent::Tick);
+    }
+
+    let last_run = NOW.get();
+    advance(16);
+    assert_eq!((healthy(), idle.degraded_since()), (1, Some(last_run)), "a fed informer needs no runtime");
+    assert!(factory.health().to_string().contains("is blocked or not driven"), "{}", factory.health());
+
+    timekeeper.process_at(factory.clock().now(), IoEvent::Tick);
+    assert_eq!((healthy(), idle.degraded_since()), (3, None));
+}
+
+#[test]
+fn long_step_of_one_driver_does_not_make_the_others_unhealthy() {
+    let factory = factory();
+    let [(_, mut timekeeper, _first), (idle, _driver, _second)] = synced(&factory);
+    timekeeper.drive.handle(factory.clock().now(), IoEvent::Tick);
+    advance(60);
+    assert_eq!(idle.degraded_since(), None);
+}

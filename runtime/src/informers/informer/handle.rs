@@ -199,9 +199,12 @@ impl<T: Send + Sync + 'static> InformerHandle<T> {
     /// Since when the cache may be stale: the first [failure](Self::last_failure) since a watch was last open, or the stop
     /// of the informer. Dropping its factory is a stop too.
     ///
+    /// It is also set while the factory's runtime has been blocked or not driven for 15 s, as a current-thread runtime is
+    /// outside `block_on`.
+    ///
     /// See the example on [`InformerHandle`].
     pub fn degraded_since(&self) -> Option<Instant> {
-        self.clock().at(self.0.status.health.degraded_since()?)
+        self.0.status.degraded_since(self.clock())
     }
 
     /// The names of the handlers whose [`Overflow::Pause`](informer_core::listener::Overflow::Pause) buffer is full.

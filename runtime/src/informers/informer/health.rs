@@ -47,8 +47,11 @@ pub struct InformerHealth {
     pub synced: bool,
     /// True while an [optional](super::InformerSpec::optional) resource is not installed. That is healthy.
     pub not_installed: bool,
-    /// The time of the first failure since a watch was last open, or of the stop. The cache may be stale from then on.
+    /// The time of the first failure since a watch was last open, of the stop, or of the last turn of a runtime that is
+    /// no longer driven. The cache may be stale from then on.
     pub degraded_since: Option<Instant>,
+    /// Nothing runs its driver.
+    is_stalled: bool,
     /// When the server last sent anything.
     pub last_contact: Option<Instant>,
     /// The last failure since a watch was last opened.
@@ -84,6 +87,7 @@ impl fmt::Display for InformerHealth {
             _ if self.is_healthy() => "healthy",
             _ if self.phase == Phase::Stopped => "stopped",
             _ if self.phase == Phase::Idle => "not started",
+            _ if self.is_stalled => "not updated, because the runtime or thread that runs it is blocked or not driven",
             Some(failure) => return failure.fmt(f),
             None if self.synced => "reconnecting",
             None => "not synced yet",
@@ -97,6 +101,17 @@ impl fmt::Display for InformerHealth {
 }
 
 impl Status {
+    /// Since when the cache may be stale, for any reason.
+    pub(super) fn degraded_since(&self, clock: Clock) -> Option<Instant> {
+        clock.at(self.health.degraded_since().into_iter().chain(self.stalled_since(clock)).min()?)
+    }
+
+    /// Since when nothing runs the driver of a synced informer. A feeder updates its cache without the runtime.
+    fn stalled_since(&self, clock: Clock) -> Option<Time> {
+        let needs_driver = self.synced.load(Ordering::Acquire) && !self.is_manual && self.ending().is_none();
+        self.heartbeat.stalled_since(clock.now()).filter(|_| needs_driver)
+    }
+
     pub(crate) fn report(&self, clock: Clock) -> InformerHealth {
         let phase = if self.stopped.load(Ordering::Acquire) { Phase::Stopped } else { *self.phase.lock() };
         let failure = self.failure.lock().clone();
@@ -106,7 +121,8 @@ impl Status {
             phase,
             synced: self.synced.load(Ordering::Acquire),
             not_installed: self.is_absent(),
-            degraded_since: self.health.degraded_since().and_then(|since| clock.at(since)),
+            degraded_since: self.degraded_since(clock),
+            is_stalled: self.stalled_since(clock).is_some(),
             last_contact: instant(&self.health.last_contact, clock),
             failure,
             blocked_by: self.blockers(),

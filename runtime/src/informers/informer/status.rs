@@ -3,6 +3,7 @@
 use super::abandoned::Abandoned;
 use super::demand::Demand;
 use super::freshness::Freshness;
+use super::heartbeat::Heartbeat;
 use super::probe::Probes;
 use super::wakeups::DriverId;
 use crate::api::current_scope;
@@ -51,6 +52,8 @@ pub(crate) struct Status {
     pub(crate) phase: Mutex<Phase>,
     pub(crate) failure: Mutex<Option<Failure>>,
     pub(crate) health: SharedHealth,
+    /// That of its factory.
+    pub(crate) heartbeat: Arc<Heartbeat>,
     /// Completed lists.
     pub(crate) lists: AtomicU64,
     /// The lists that have replaced an earlier one of this run.
@@ -153,6 +156,7 @@ impl Status {
             phase: Mutex::new(Phase::Idle),
             failure: Mutex::new(None),
             health: SharedHealth::default(),
+            heartbeat: Arc::default(),
             lists: AtomicU64::new(0),
             relists: AtomicU64::new(0),
             install_changes: AtomicU64::new(0),

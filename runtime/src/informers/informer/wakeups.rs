@@ -3,6 +3,7 @@
 //! For the same reason, only one of the registered drivers has the periodic timer that detects a suspend or a blocked
 //! handler. That *timekeeper* is the oldest one that reads from a server or a custom source.
 
+use super::heartbeat::Heartbeat;
 use crate::sync::atomic::{Ordering, StaticU64};
 use crate::sync::{Arc, Mutex, Signal};
 use informer_core::time::Time;
@@ -45,6 +46,7 @@ pub(crate) struct Wakeups {
     wakers: Mutex<BTreeMap<DriverId, Entry>>,
     /// Notified after the wakers, whichever driver is meant. A loop that runs all drivers waits on it.
     pub(crate) any: Signal,
+    pub(crate) heartbeat: Arc<Heartbeat>,
 }
 
 impl Wakeups {

@@ -21,11 +21,27 @@ const MAX_DRIFT: Duration = Duration::from_secs(2);
 pub(super) struct Timekeeping {
     /// The last reading that was passed to the state machine.
     last_reading: Option<WallClockReading>,
-    /// When to check the handlers of all informers. Set once this driver is the timekeeper.
+    /// When to check the handlers of all informers. Set while this driver is the timekeeper.
     next_checks: Option<Time>,
+    has_suspended_heartbeat: bool,
 }
 
 impl Timekeeping {
+    /// Suspends the factory's heartbeat for one step of its timekeeper.
+    pub(super) fn wake_up(&mut self, state: &InformerState) {
+        if self.next_checks.is_some() {
+            self.has_suspended_heartbeat = true;
+            state.status.heartbeat.wake_up();
+        }
+    }
+
+    /// Resumes the heartbeat, even if another driver has become the timekeeper during this step.
+    pub(super) fn fall_asleep(&mut self, now: Time, state: &InformerState) {
+        if std::mem::take(&mut self.has_suspended_heartbeat) || self.next_checks.is_some() {
+            state.status.heartbeat.fall_asleep(now);
+        }
+    }
+
     /// Passes the wall clock to the state machine at first, and whenever it has jumped.
     pub(super) fn sync_wall_clock(&mut self, now: Time, state: &InformerState, machine: &mut dyn AnyMachine) {
         let Ok(unix) = guard::call(|| (state.shared.wall_clock)()) else { return };
@@ -47,7 +63,10 @@ impl Timekeeping {
     pub(super) fn run_timer(&mut self, now: Time, state: &InformerState) -> Option<Deadline> {
         let drivers = &state.shared.drivers;
         let at = match drivers.duty_of(state.status.driver) {
-            TimerDuty::None => return None,
+            TimerDuty::None => {
+                self.next_checks = None;
+                return None;
+            }
             TimerDuty::Own => now + WALL_CLOCK_EVERY,
             TimerDuty::Everyones => {
                 if self.next_checks.is_some_and(|due| due <= now) {

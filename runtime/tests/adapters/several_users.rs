@@ -34,6 +34,24 @@ fn synced_waits_for_an_informer_that_another_thread_is_about_to_start() {
 }
 
 #[test]
+fn requests_whose_transforms_capture_different_values_have_their_own_caches() {
+    on_runtime(|| {
+        let served = serve();
+        put(&served, "web/a", "1");
+        let factory = factory(&served);
+        let prefixed = |prefix: &'static str| {
+            factory.informer_with(paged::<ConfigMap>().transform(move |map| Ok(format!("{prefix}{}", map.text()))))
+        };
+        let informers = ["x", "y"].map(prefixed);
+        factory.start();
+        block_on(factory.synced(LONG)).unwrap();
+        let values = informers.map(|informer| String::clone(&informer.lister().get(&Key::new("web", "a")).unwrap()));
+        assert_eq!(values, ["x1", "y1"]);
+        block_on(factory.stop(LONG)).unwrap();
+    });
+}
+
+#[test]
 fn failure_is_logged_with_its_server_in_the_span_of_the_start() {
     on_runtime(|| {
         let span = "member{cluster=\"east\"}";

@@ -88,6 +88,74 @@ fn shards_of_a_fixed_set_share_one_cache_of_children() {
 }
 
 #[test]
+fn related_informer_whose_transform_captures_values_belongs_to_its_shard() {
+    with_cluster(|cluster| {
+        cluster.put_in::<Widget>("a", "w", "");
+        cluster.put_in::<ConfigMap>("a", "input", "1");
+        let mut manager =
+            Manager::new(cluster.factory.client().clone(), ManagerOptions::new().handle_signals(false)).unwrap();
+        let seen = Log::default();
+        let log = seen.clone();
+        let setup = move |widgets, _| {
+            let controller: Controller<Widget> = Controller::new(widgets);
+            let suffix = String::from("x");
+            let inputs = controller.related(InformerSpec::<ConfigMap>::new().transform(move |map| {
+                Ok(ConfigMap {
+                    metadata: map.metadata.clone(),
+                    ..ConfigMap::new("", &(map.text().to_owned() + &suffix))
+                })
+            }));
+            let log = log.clone();
+            controller.reads(&inputs).start(move |_, cx| {
+                let input = cx.read(&inputs.lister(), &Key::new("a", "input"));
+                log.add(format!("{:?}", input.map(|input| input.map(|input| input.text().to_owned()))));
+                reconcile!(Ok(Outcome::done()))
+            });
+        };
+        manager.sharded(Sharding::new("lock", 3), in_a_and_b, setup).unwrap();
+        let factory = manager.factory().clone();
+        let handle = manager.handle();
+        let run = background!(wait!(manager.run()));
+        assert_eq!(seen.wait_for(1)[0], r#"Ok(Some("1x"))"#);
+        assert_eq!(subjects(&factory), [""; 0], "each start of a shard would leave one behind");
+        handle.stop();
+        run.join().unwrap().unwrap();
+    });
+}
+
+#[test]
+fn read_of_a_missing_object_fails_while_its_informer_is_forbidden_and_is_retried() {
+    with_cluster(|cluster| {
+        let inputs = cluster.factory.informer_with(crate::shared::support::paged::<ConfigMap>());
+        let controller = Controller::new(cluster.factory.informer::<Widget>()).reads(&inputs);
+        let lister = inputs.lister();
+        let seen = Log::default();
+        let log = seen.clone();
+        let running = controller.start(move |_, cx| {
+            let input = cx.read(&lister, &Key::new("a", "input"));
+            log.add(input.as_ref().map_or_else(ToString::to_string, |input| format!("exists: {}", input.is_some())));
+            reconcile!({
+                input?;
+                Ok(Outcome::done())
+            })
+        });
+        cluster.factory.start();
+        until(|| running.is_idle() && inputs.has_synced());
+
+        cluster.inject(Fault::fail(403).resource("configmaps").always());
+        inputs.refresh();
+        until(|| inputs.last_failure().is_some_and(|failure| failure.code == 403));
+        until(|| matches!(inputs.lister().lookup(&Key::new("a", "input")), Lookup::Unknown(_)));
+        cluster.put_in::<Widget>("a", "w", "");
+        let first = seen.wait_for(1).remove(0);
+        assert!(first.contains("cannot know whether a/input exists: the informer is forbidden"), "{first}");
+
+        cluster.served.with(|server, _| server.clear_faults());
+        until(|| seen.lines().last().is_some_and(|line| line == "exists: false"));
+    });
+}
+
+#[test]
 fn fetch_reads_the_fixed_set_and_further_namespaces() {
     with_cluster(|cluster| {
         for namespace in ["a", "b", "c", "shared"] {

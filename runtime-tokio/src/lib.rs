@@ -169,10 +169,11 @@ pub mod prelude {
     pub use informer_runtime::prelude::*;
 }
 
-/// Plumbing for `informer-kube`. It is not public API, and can change in any release.
+/// Plumbing for `informer-kube` and for tests. It is not public API, and can change in any release.
 #[doc(hidden)]
 pub mod __private {
     pub use crate::client::external_client;
     pub use crate::controller::for_kube;
+    pub use crate::time::HANDLER_IDLE_TIMEOUT;
     pub use crate::transport::plain_writes::PlainWrites;
 }

@@ -5,7 +5,7 @@ use informer_runtime::clock::AsyncRuntime;
 use informer_runtime::executor::{BoxFuture, Executor, Sleep, Spawner};
 use informer_runtime::sync::Arc;
 use std::pin::pin;
-use std::sync::{LazyLock, mpsc};
+use std::sync::{LazyLock, OnceLock, mpsc};
 use std::task::Context;
 use std::time::{Duration, Instant};
 use tokio::runtime::{Builder, Handle, Runtime, RuntimeFlavor};
@@ -26,13 +26,16 @@ static DETACHED: LazyLock<Runtime> = LazyLock::new(|| {
     let runtime = Builder::new_current_thread()
         .thread_name("informer-handler")
         .thread_stack_size(stack_size())
-        .thread_keep_alive(IDLE_TIMEOUT)
+        .thread_keep_alive(*HANDLER_IDLE_TIMEOUT.get().unwrap_or(&IDLE_TIMEOUT))
         .build();
     runtime.expect("a runtime without IO opens nothing")
 });
 
 /// How long an idle thread of that pool stays.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Replaces that timeout, for tests that wait until all threads have ended. Set it before the first callback runs.
+pub static HANDLER_IDLE_TIMEOUT: OnceLock<Duration> = OnceLock::new();
 
 struct Tokio;
 

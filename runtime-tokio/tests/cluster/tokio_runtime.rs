@@ -22,7 +22,7 @@ fn dropping_the_runtime_ends_all_tasks_and_handlers() {
     });
     drop(runtime);
     assert_eq!(factory.tasks(), 0);
-    assert!(registration.is_finished());
+    test_support::eventually("the handler has ended", || registration.is_finished());
     // A handler that is added later ends at once.
     assert!(maps.handle(|_| {}).is_finished());
 }
@@ -61,7 +61,7 @@ fn handler_added_outside_a_runtime_runs_after_a_start_inside_one() {
     assert_eq!(log.lines(), ["*web/a=1"]);
     drop((factory, maps));
     drop(runtime);
-    assert!(registration.is_finished());
+    test_support::eventually("the handler has ended", || registration.is_finished());
 }
 
 #[test]

@@ -21,18 +21,34 @@ fn widgets() -> InformerSpec<Widget> {
     InformerSpec::new().tuning(tuning())
 }
 
-/// Idle threads of the blocking pool end at once, so waiting for them ensures that their memory has been freed.
+/// Idle threads of the blocking pool and of handlers end at once, so waiting for them ensures that their memory has been
+/// freed.
 fn runtime() -> Runtime {
-    Builder::new_multi_thread()
-        .worker_threads(2)
-        .thread_keep_alive(Duration::from_millis(1))
-        .enable_all()
-        .build()
-        .unwrap()
+    let idle_timeout = *informer_tokio::__private::HANDLER_IDLE_TIMEOUT.get_or_init(|| Duration::from_millis(1));
+    Builder::new_multi_thread().worker_threads(2).thread_keep_alive(idle_timeout).enable_all().build().unwrap()
+}
+
+/// Runs many callbacks at once. Their pool lasts as long as the process, and its tables keep their peak size.
+async fn grow_handler_pool() {
+    const HANDLERS: usize = 32;
+    let factory = Factory::offline();
+    let (lights, feeder) = factory.fed(FedSpec::<u32>::of("lights.v1.example.com".parse().unwrap())).unwrap();
+    feeder.list([Obj::new(key("a"), Uid::new("a"), Version::new("1"), 1)], Version::new("1")).unwrap();
+    let all_running = std::sync::Arc::new(std::sync::Barrier::new(HANDLERS));
+    let handlers = [(); HANDLERS].map(|()| {
+        let all_running = all_running.clone();
+        lights.handle(move |_| _ = all_running.wait())
+    });
+    factory.start();
+    for handler in handlers {
+        assert!(handler.synced().await);
+    }
+    factory.stop(PATIENCE).await.unwrap();
 }
 
 /// Checks that `cycle` leaks nothing, both with a new runtime each time and in one long-lived runtime.
 fn cycles_leave_nothing(cycle: impl AsyncFn()) {
+    runtime().block_on(grow_handler_pool());
     leaves_nothing(|| runtime().block_on(cycle()));
     let runtime = runtime();
     let threads = threads();

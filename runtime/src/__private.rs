@@ -128,6 +128,11 @@ pub fn resource_of<T>(spec: &crate::informer::InformerSpec<T>) -> informer_core:
     spec.config.reflector.resource.clone()
 }
 
+/// Makes late reads of a `RunningInformer`'s cache panic, unless it was stopped. Call it in the drop, before the stop.
+pub fn abandon_running_informer(factory: &crate::factory::FactoryCore) {
+    factory.abandon(crate::informer::Abandoned::RunningInformer);
+}
+
 /// Makes the factory log `warning` when it is asked for an informer of `spec`.
 pub fn add_warning<T>(spec: &mut crate::informer::InformerSpec<T>, warning: String) {
     spec.ignored.push(warning);

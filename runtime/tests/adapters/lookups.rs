@@ -44,3 +44,21 @@ fn worker_retries_a_key_of_a_forbidden_namespace_until_access_is_granted() {
         block_on(factory.stop(LONG)).unwrap();
     });
 }
+
+#[test]
+fn lookup_is_unknown_after_a_running_informer_was_dropped_unless_it_was_stopped() {
+    on_runtime(|| {
+        let served = serve();
+        for (is_stopped, expected) in [(false, "its RunningInformer was dropped"), (true, "Gone")] {
+            let running = adapter::RunningInformer::start(client(&served), paged::<ConfigMap>(), |_| {}).unwrap();
+            block_on(running.synced(LONG)).unwrap();
+            let lister = running.lister();
+            if is_stopped {
+                block_on(running.stop(LONG)).unwrap();
+            }
+            drop(running);
+            let missing = format!("{:?}", lister.lookup(&Key::new("web", "a")));
+            assert!(missing.contains(expected), "{missing}");
+        }
+    });
+}

@@ -13,7 +13,7 @@ macro_rules! running_informer {
         /// An informer with one handler and its own cache, which runs without a [`Factory`] until it is dropped.
         ///
         /// It dereferences to [`Informer`], so it has listers and indexes. Use a factory to share informers or to set an
-        /// observer.
+        /// observer. Unless it was stopped first, a read of the cache more than 10 s after the drop panics.
         ///
         /// ```no_run
         #[doc = $crate::doc_use!("Client, DynamicObject, Error, InformerSpec, RunningInformer")]
@@ -113,6 +113,7 @@ macro_rules! running_informer {
 
         impl<T> Drop for RunningInformer<T> {
             fn drop(&mut self) {
+                $crate::__private::abandon_running_informer(&self.factory.inner.core);
                 // Without this, the factory would warn that it was dropped while running.
                 self.factory.request_stop();
             }

@@ -419,13 +419,17 @@ impl FactoryCore {
     /// The last handle to the factory is being dropped. Unless a stop was requested, this reports what the drop stops, and
     /// makes late reads of the caches panic.
     pub fn report_drop(&self) {
-        for cache in self.registry.own_caches() {
-            cache.abandon(Abandoned::Factory);
-        }
+        self.abandon(Abandoned::Factory);
         let controllers = self.dependents().iter().filter(|controller| !controller.is_stopping()).count();
         let informers = self.registry.statuses().iter().filter(|status| status.started.load(Ordering::Acquire)).count();
         if !self.is_stopping() && controllers + informers > 0 {
             self.observe(&Observed::FactoryDropped { informers, controllers });
+        }
+    }
+
+    pub(crate) fn abandon(&self, cause: Abandoned) {
+        for cache in self.registry.own_caches() {
+            cache.abandon(cause);
         }
     }
 

@@ -17,6 +17,7 @@ const GRACE_PERIOD: Duration = Duration::from_secs(10);
 pub(crate) enum Abandoned {
     Factory,
     LastLease,
+    RunningInformer,
 }
 
 impl Abandoned {
@@ -29,6 +30,9 @@ impl Abandoned {
             Abandoned::LastLease => {
                 "its last Leased handle was dropped; keep one for as long as you read, or stop the informer to keep a \
                  frozen cache"
+            }
+            Abandoned::RunningInformer => {
+                "its RunningInformer was dropped; keep that for as long as you read, or stop it to keep a frozen cache"
             }
         }
     }

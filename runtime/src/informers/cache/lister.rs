@@ -6,7 +6,6 @@
 use crate::cache::page_views::ListScope;
 use crate::cache::pages::{Page, Pages};
 use crate::cache::store::SharedStore;
-use crate::observe::Observed;
 use crate::observe::trace::note_lookup;
 use crate::sync::Arc;
 use informer_core::lister::{Detached, HANDLES_AT_ONCE, Lister as CoreLister, Objects, TokenError, View};
@@ -21,6 +20,9 @@ use std::marker::PhantomData;
 ///
 /// Get one from [`informer.lister()`](crate::informer::InformerHandle::lister).
 ///
+/// A lister does not keep its informer running. If the factory, or the informer's last `Leased` handle, is dropped without a
+/// stop, a read more than 10 s later **panics**. After `stop` or `request_stop`, the frozen cache stays readable.
+///
 /// ```
 /// # use informer_runtime::exports as informer_tokio;
 /// use informer_tokio::{DynamicObject, Error, Key, Lister, Lookup};
@@ -32,11 +34,12 @@ use std::marker::PhantomData;
 ///     let front_ends = pods.namespace("web").matching(&"tier=front".parse()?);
 ///     println!("{} of {} Pods are front ends", front_ends.len(), pods.len());
 ///
-///     // Unlike `get`, `lookup` tells a deleted object from one that does not decode.
+///     // Unlike `get`, `lookup` says why an object is missing.
 ///     match pods.lookup(&Key::new("web", "shop")) {
 ///         Lookup::Present(pod) => println!("its uid is {}", pod.uid()),
 ///         Lookup::Gone => println!("it does not exist"),
 ///         Lookup::Undecodable(pod) => println!("it exists, but {}", pod.error()),
+///         Lookup::Unknown(cause) => return Err(cause.into()),
 ///     }
 ///     Ok(())
 /// }
@@ -78,8 +81,8 @@ impl<T> Lister<T> {
     /// The last decoded version of the object with this key. For a cluster-scoped resource, the key's namespace is
     /// ignored.
     ///
-    /// `None` does not prove that the object was deleted, because it may have failed to decode. See
-    /// [`lookup`](Self::lookup).
+    /// `None` does not prove that the object was deleted, because it may have failed to decode, or the cache may not
+    /// have synced. See [`lookup`](Self::lookup).
     #[doc(alias = "GetByKey")]
     pub fn get(&self, key: &Key<impl AsRef<str>>) -> Option<Obj<T>> {
         let scope = self.scope();
@@ -88,14 +91,15 @@ impl<T> Lister<T> {
         object
     }
 
-    /// Returns whether the object with this key is present, gone or undecodable.
+    /// Returns whether the object with this key is present, gone or undecodable, or that the cache cannot know.
     ///
     /// Use this instead of [`get`](Self::get) before acting on the absence of an object.
     ///
     /// See the example on [`Lister`].
     pub fn lookup(&self, key: &Key<impl AsRef<str>>) -> Lookup<T> {
         let found = if self.covers(key) { self.store.lookup(key) } else { Lookup::Gone };
-        note_lookup(self.store.name(), || self.store.key(key.borrowed().to_key()), !matches!(found, Lookup::Gone));
+        let exists = matches!(found, Lookup::Present(_) | Lookup::Undecodable(_));
+        note_lookup(self.store.name(), || self.store.key(key.borrowed().to_key()), exists);
         found
     }
 
@@ -260,11 +264,15 @@ impl<T: Object> Lister<T> {
 
 impl<T> fmt::Debug for Lister<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "lister of {} objects", self.len())
+        let count = self.store.inspect(|store| CoreLister::new(store).select_namespace(self.scope()).count());
+        write!(f, "lister of {count} objects")
     }
 }
 
 /// Reads one index whose values have type `V`. Every index can be read as `String`.
+///
+/// A read **panics** if the index was removed, or added again with another value type, because an empty result would be
+/// wrong. [`try_get`](Self::try_get) returns an error instead.
 ///
 /// ```
 /// # use informer_runtime::exports as informer_tokio;
@@ -303,12 +311,12 @@ impl<T, V: IndexValue> Index<T, V> {
         &self.name
     }
 
-    /// The objects indexed under `value`. If the index does not exist, the result is empty and a warning is logged once.
-    /// [`try_get`](Self::try_get) returns an error instead.
+    /// The objects indexed under `value`.
     ///
     /// See the example on [`Index`].
+    #[track_caller]
     pub fn get(&self, value: &V::Query) -> Objects<T> {
-        self.try_get(value).inspect_err(|error| self.report_unreadable(error)).unwrap_or_default()
+        self.or_panic(self.try_get(value))
     }
 
     /// The objects that have `value`.
@@ -325,6 +333,7 @@ impl<T, V: IndexValue> Index<T, V> {
 
     /// The keys of the objects that have `value`, sorted.
     #[doc(alias = "IndexKeys")]
+    #[track_caller]
     pub fn keys(&self, value: &V::Query) -> Vec<Key> {
         let mut keys: Vec<Key> = self.get(value).iter().map(|object| object.key().to_key()).collect();
         keys.sort_unstable();
@@ -334,16 +343,17 @@ impl<T, V: IndexValue> Index<T, V> {
     /// How many objects have `value`.
     ///
     /// See the example on [`Index`].
+    #[track_caller]
     pub fn count(&self, value: &V::Query) -> usize {
         let text = V::to_text(value);
         let count = |store: &Store<T>| {
             store.check_value_type::<V>(&self.name)?;
             Ok::<_, IndexError>(store.by_index(&self.name, &text)?.len())
         };
-        self.store.read(count).inspect_err(|error| self.report_unreadable(error)).unwrap_or(0)
+        self.or_panic(self.store.read(count))
     }
 
-    /// A sorted snapshot of the values in use, or nothing if the index was removed. Values are copied a few thousand at
+    /// A sorted snapshot of the values in use. Values are copied a few thousand at
     /// a time to avoid blocking the informer. The copy restarts if the set of values changes, and the ninth attempt
     /// copies all at once.
     ///
@@ -351,6 +361,7 @@ impl<T, V: IndexValue> Index<T, V> {
     ///
     /// If `V` is a custom type whose `from_text` rejects the output of its `to_text`.
     #[doc(alias = "ListIndexFuncValues")]
+    #[track_caller]
     pub fn values(&self) -> Vec<V> {
         let mut walk = ValueWalk::default();
         let mut step = || {
@@ -359,20 +370,16 @@ impl<T, V: IndexValue> Index<T, V> {
                 walk.step(store, &self.name, HANDLES_AT_ONCE)
             })
         };
-        loop {
-            match step().inspect_err(|error| self.report_unreadable(error)) {
-                Ok(true) => {}
-                Ok(false) => return walk.into_values(),
-                Err(_) => return Vec::new(),
-            }
-        }
+        while self.or_panic(step()) {}
+        walk.into_values()
     }
 
-    #[cold]
-    fn report_unreadable(&self, error: &IndexError) {
-        let indexes: Vec<String> = self.store.inspect(|store| store.index_names().map(String::from).collect());
-        let warning = Observed::IndexUnreadable { subject: self.store.name(), error, indexes: &indexes };
-        self.store.index_warnings.report_once(&self.name, &warning);
+    #[track_caller]
+    fn or_panic<R>(&self, read: Result<R, IndexError>) -> R {
+        match read {
+            Ok(result) => result,
+            Err(error) => panic!("{}: {error}", self.store.name()),
+        }
     }
 }
 

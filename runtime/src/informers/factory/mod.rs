@@ -28,7 +28,7 @@ use crate::informer::manual::{FedSpec, Feeder};
 use crate::informer::namespaces::{NamespaceSet, Namespaces, SetKind, checked_names};
 use crate::informer::rollbacks::SharedRollbacks;
 use crate::informer::source::Source;
-use crate::informer::{FactoryShared, Health, InformerHandle, InformerSpec};
+use crate::informer::{Abandoned, FactoryShared, Health, InformerHandle, InformerSpec};
 use crate::observe::panics::PanicLog;
 use crate::observe::trace::Trace;
 use crate::observe::{Gate, Observed, Observer};
@@ -79,8 +79,6 @@ pub struct FactoryCore {
     pub(crate) needs_fresh_caches: bool,
     /// The factory's manager continues as a standby after losing a Lease.
     pub(crate) rejoins: bool,
-    #[cfg(feature = "async")]
-    pub(crate) detaches_callbacks: bool,
     pub(crate) client: Option<AnyClient>,
     pub(crate) records_runs: bool,
     /// Set if its manager makes a plan.
@@ -138,8 +136,6 @@ impl FactoryCore {
             fresh: Arc::new(AtomicBool::new(!options.needs_fresh_caches)),
             needs_fresh_caches: options.needs_fresh_caches,
             rejoins: options.rejoins,
-            #[cfg(feature = "async")]
-            detaches_callbacks: options.detach_callbacks,
             client: options.client,
             records_runs: options.records_runs,
             plan: Arc::default(),
@@ -251,13 +247,17 @@ impl FactoryCore {
     }
 
     /// Like [`informer`](Self::informer). In the factory of a shard, it returns an informer of the manager's factory.
+    ///
+    /// An informer that the next start of the shard could not use again belongs to the shard, and stops with it.
     pub(crate) fn shared_informer<T: Send + Sync + 'static>(
         &self,
         spec: InformerSpec<T>,
     ) -> Result<InformerHandle<T>, Error> {
         match self.registry.parent().zip(self.parent_shared.upgrade()) {
-            Some((registry, shared)) => registry.informer(spec, &shared, Hold::Pinned),
-            None => self.informer(spec),
+            Some((registry, shared)) if !spec.settings().needs_new_informer() => {
+                registry.informer(spec, &shared, Hold::Pinned)
+            }
+            Some(_) | None => self.informer(spec),
         }
     }
 
@@ -416,12 +416,20 @@ impl FactoryCore {
         self.request_stop();
     }
 
-    /// The last handle to the factory is being dropped. Reports what that stops, unless a stop was requested.
+    /// The last handle to the factory is being dropped. Unless a stop was requested, this reports what the drop stops, and
+    /// makes late reads of the caches panic.
     pub fn report_drop(&self) {
+        self.abandon(Abandoned::Factory);
         let controllers = self.dependents().iter().filter(|controller| !controller.is_stopping()).count();
         let informers = self.registry.statuses().iter().filter(|status| status.started.load(Ordering::Acquire)).count();
         if !self.is_stopping() && controllers + informers > 0 {
             self.observe(&Observed::FactoryDropped { informers, controllers });
+        }
+    }
+
+    pub(crate) fn abandon(&self, cause: Abandoned) {
+        for cache in self.registry.own_caches() {
+            cache.abandon(cause);
         }
     }
 

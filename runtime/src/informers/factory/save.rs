@@ -94,7 +94,12 @@ fn take<T: Send + Sync + 'static>(
 fn take_sealed<T: Send + Sync + 'static>(informer: &InformerHandle<T>, seal: Arc<Seal>) -> Taken<T> {
     let store = seal.store::<T>();
     let saved = informer.saved_of(&store.snapshot(), store.version().to_version());
-    Taken { saved: Quiet::new(Some(saved)), position: seal.position, barriers: seal.barriers().to_vec(), _seal: Some(seal) }
+    Taken {
+        saved: Quiet::new(Some(saved)),
+        position: seal.position,
+        barriers: seal.barriers().to_vec(),
+        _seal: Some(seal),
+    }
 }
 
 fn take_current<T: Send + Sync + 'static>(

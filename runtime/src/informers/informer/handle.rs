@@ -109,7 +109,7 @@ impl<T: Send + Sync + 'static> InformerHandle<T> {
         Ok(Index::new(Arc::clone(&self.0.store), name))
     }
 
-    /// Removes an index.
+    /// Removes an index. Reads through its [`Index`] handles panic until it is added again.
     ///
     /// # Errors
     ///
@@ -118,14 +118,21 @@ impl<T: Send + Sync + 'static> InformerHandle<T> {
         self.0.store.remove_index(name)
     }
 
-    /// Returns a handle that queries the index `name` with strings. The index need not exist yet: until it does,
-    /// [`Index::get`] finds nothing and warns once, and [`Index::try_get`] fails. [`by_index_of`](Self::by_index_of)
-    /// checks at once.
+    /// Returns a handle that queries the existing index `name` with strings.
     ///
     /// A namespaced informer has the index `namespace`. That of [`label_index`](Self::label_index) is `label:<label>`.
+    ///
+    /// # Panics
+    ///
+    /// If no index has this name. The message lists those that exist. [`by_index_of`](Self::by_index_of) returns an error
+    /// instead.
     #[doc(alias = "NamespaceIndex", alias = "MetaNamespaceIndexFunc")]
+    #[track_caller]
     pub fn by_index(&self, name: &str) -> Index<T> {
-        Index::new(Arc::clone(&self.0.store), name.to_string())
+        match self.by_index_of(name) {
+            Ok(index) => index,
+            Err(error) => panic!("{}: {error}", self.0.status.subject),
+        }
     }
 
     /// Returns a handle to an existing index with values of type `V`.
@@ -188,11 +195,14 @@ impl<T: Send + Sync + 'static> InformerHandle<T> {
     }
 
     /// Since when the cache may be stale: the first [failure](Self::last_failure) since a watch was last open, or the stop
-    /// of the informer. Dropping its factory is a stop too. The cache stays readable.
+    /// of the informer. Dropping its factory is a stop too.
+    ///
+    /// It is also set while the factory's runtime has been blocked or not driven for 15 s, as a current-thread runtime is
+    /// outside `block_on`.
     ///
     /// See the example on [`InformerHandle`].
     pub fn degraded_since(&self) -> Option<Instant> {
-        self.clock().at(self.0.status.health.degraded_since()?)
+        self.0.status.degraded_since(self.clock())
     }
 
     /// The names of the handlers whose [`Overflow::Pause`](informer_core::listener::Overflow::Pause) buffer is full.
@@ -208,8 +218,9 @@ impl<T: Send + Sync + 'static> InformerHandle<T> {
     /// Calls `f` with the store under its read lock. Keep `f` short, and read only from its argument: a lister may
     /// deadlock there behind a waiting writer. Calls that change a cache or wait for one return an error inside `f`.
     pub fn read<R>(&self, f: impl FnOnce(&Store<T>) -> R) -> R {
+        self.0.store.read_hooks.run(); // first, because they exempt a thread that holds a lock
         let _store = lock_order::enter(Held::Store(Arc::clone(&self.0.status.subject)));
-        self.0.store.read(f)
+        self.0.store.inspect(f)
     }
 
     /// Lists and decodes every object again, and delivers each as an update. Use it after a conversion webhook has
@@ -271,7 +282,7 @@ impl<T: Object> InformerHandle<T> {
             Err(Error::Index(IndexError::Exists(name)))
                 if self.0.store.inspect(|store| has_label_index(store, label)) =>
             {
-                Ok(self.by_index(&name))
+                self.by_index_of(&name)
             }
             result => result,
         }

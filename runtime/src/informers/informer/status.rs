@@ -1,7 +1,9 @@
 //! An informer's phase, health and lifecycle flags.
 
+use super::abandoned::Abandoned;
 use super::demand::Demand;
 use super::freshness::Freshness;
+use super::heartbeat::Heartbeat;
 use super::probe::Probes;
 use super::wakeups::DriverId;
 use crate::api::current_scope;
@@ -39,12 +41,19 @@ pub(crate) struct Status {
     pub(crate) is_late: bool,
     pub(crate) started: AtomicBool,
     pub(crate) synced: AtomicBool,
+    /// The server has responded with 403, and the cache has not followed it since. Ignore this if each namespace has its
+    /// own watch.
+    pub(super) is_forbidden: AtomicBool,
     pub(crate) stopped: AtomicBool,
     /// Set before `stopped`.
     ending: OnceLock<Ending>,
+    /// Set if a drop has requested the stop.
+    pub(super) abandoned: OnceLock<Abandoned>,
     pub(crate) phase: Mutex<Phase>,
     pub(crate) failure: Mutex<Option<Failure>>,
     pub(crate) health: SharedHealth,
+    /// That of its factory.
+    pub(crate) heartbeat: Arc<Heartbeat>,
     /// Completed lists.
     pub(crate) lists: AtomicU64,
     /// The lists that have replaced an earlier one of this run.
@@ -140,11 +149,14 @@ impl Status {
             is_late: false,
             started: AtomicBool::new(false),
             synced: AtomicBool::new(false),
+            is_forbidden: AtomicBool::new(false),
             stopped: AtomicBool::new(false),
             ending: OnceLock::new(),
+            abandoned: OnceLock::new(),
             phase: Mutex::new(Phase::Idle),
             failure: Mutex::new(None),
             health: SharedHealth::default(),
+            heartbeat: Arc::default(),
             lists: AtomicU64::new(0),
             relists: AtomicU64::new(0),
             install_changes: AtomicU64::new(0),

@@ -87,12 +87,12 @@ fn lookup_is_unknown_from_a_403_until_the_next_watch_and_not_during_an_outage() 
 #[test]
 fn lookup_in_saved_state_is_never_gone_before_the_first_list() {
     let first = factory();
-    let informer = first.informer(spec()).unwrap();
+    let informer = first.informer(spec().schema("pods")).unwrap();
     TestDriver::take(&first).list(&["a"]);
 
     let second = factory();
     let lister =
-        second.informer(spec().schema("s").preloaded(informer.saved().unwrap().with_schema("s"))).unwrap().lister();
+        second.informer(spec().schema("pods").schema("s").preloaded(informer.saved().unwrap().with_schema("s"))).unwrap().lister();
     let both = || ["web/a", "web/b"].map(|key| look_up(&lister, key));
     let mut driver = TestDriver::take(&second);
     assert_eq!(both(), ["present", "the informer has not synced"]);

@@ -14,7 +14,7 @@ use std::any::Any;
 pub(crate) trait AnyChannel: Any + Send + Sync {
     /// The handler's identity and flags.
     fn shared(&self) -> &Arc<HandlerShared>;
-    /// A copy of the hooks, to call outside the channel's lock.
+    /// A copy of the hooks, to call outside the channel's lock. A sealed channel has none, because it gets no later change.
     fn hooks(&self) -> Hooks;
     /// The number of buffered notifications.
     fn pending(&self) -> usize;
@@ -77,7 +77,7 @@ impl<T: Send + Sync + 'static> AnyChannel for Channel<T> {
     }
 
     fn hooks(&self) -> Hooks {
-        self.buffer.lock().hooks.clone()
+        if self.is_sealed() { Hooks::default() } else { self.buffer.lock().hooks.clone() }
     }
 
     fn pending(&self) -> usize {

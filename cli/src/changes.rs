@@ -8,7 +8,7 @@ mod tests;
 mod text;
 mod writers;
 
-use crate::diff::{HIDDEN, LAST_APPLIED, content};
+use crate::diff::{HIDDEN, LAST_APPLIED, SECRET_VALUES, content};
 use crate::target::Target;
 use anstyle::{AnsiColor, Style};
 use compare::{Change, Edit, compare};
@@ -168,9 +168,8 @@ impl View<'_> {
     }
 
     fn hides(&self, change: &Change<'_>) -> bool {
-        // Other tools than kubectl copy a Secret's data into annotations too.
-        const SENSITIVE: [&[&str]; 3] = [&["data"], &["stringData"], &["metadata", "annotations"]];
-        let is_sensitive = self.target.is_secret() && SENSITIVE.iter().any(|fields| change.path.starts_with(fields));
+        let is_sensitive =
+            self.target.is_secret() && SECRET_VALUES.iter().any(|fields| change.path.starts_with(fields));
         is_last_applied(change) || (is_sensitive && !self.shows_secrets)
     }
 }

@@ -13,6 +13,9 @@ const IGNORED: [&str; 2] = ["metadata.resourceVersion", "metadata.managedFields"
 /// The annotation in which `kubectl apply` keeps a copy of the whole manifest.
 pub(crate) const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 
+/// The maps that hold the values of a Secret. Other tools than kubectl copy its data into annotations too.
+pub(crate) const SECRET_VALUES: [&[&str]; 3] = [&["data"], &["stringData"], &["metadata", "annotations"]];
+
 /// Printed in place of a value that is left out.
 pub(crate) const HIDDEN: &str = "(hidden)";
 
@@ -27,8 +30,27 @@ pub(crate) struct Change<'a> {
 }
 
 impl Change<'_> {
-    /// Leaves out the value of [`LAST_APPLIED`]. In a Secret, it also has the data that did not change.
-    pub(crate) fn hide_last_applied(&mut self) {
+    /// Leaves out the values of a Secret. [`LAST_APPLIED`] stays hidden if they are shown, because it also has the data
+    /// that did not change.
+    pub(crate) fn hide_secrets(&mut self, shows_values: bool) {
+        if shows_values {
+            return self.hide_last_applied();
+        }
+        for fields in SECRET_VALUES {
+            let Some(rest) = self.path.strip_prefix(&fields.join(".")) else { continue };
+            for value in [&mut self.old, &mut self.new].into_iter().flatten() {
+                match value.to_mut() {
+                    // The whole map was added or removed. Its keys are not secret.
+                    Value::Object(members) if rest.is_empty() => {
+                        members.values_mut().for_each(|it| *it = HIDDEN.into())
+                    }
+                    value => *value = HIDDEN.into(),
+                }
+            }
+        }
+    }
+
+    fn hide_last_applied(&mut self) {
         const ANNOTATIONS: &str = "metadata.annotations";
         for value in [&mut self.old, &mut self.new].into_iter().flatten() {
             if self.path == field_path(ANNOTATIONS, LAST_APPLIED) {
@@ -109,5 +131,20 @@ mod tests {
             lines,
             [r#"- metadata.labels["a.io/b"]: "x""#, r#"~ ports[0].n: 1 -> "1""#, "- ports[1]: 2", "+ x: null"]
         );
+    }
+
+    #[test]
+    fn values_of_a_secret_are_hidden_also_if_their_whole_map_is_added_or_removed() {
+        let empty = json!({"metadata": {}});
+        let full = json!({"metadata": {"annotations": {"a.io/copy": "hunter2"}}, "data": {"pin": "hunter2"}});
+        let edited = json!({"metadata": {"annotations": {"a.io/copy": "hunter3"}}, "data": {"tls.key": "hunter3"}});
+        for (old, new) in [(&empty, &full), (&full, &empty), (&full, &edited)] {
+            let mut changes = diff(old, new);
+            for change in &mut changes {
+                change.hide_secrets(false);
+            }
+            let printed = json!(changes).to_string();
+            assert!(printed.contains("pin") && printed.contains("copy") && !printed.contains("hunter"), "{printed}");
+        }
     }
 }

@@ -41,7 +41,7 @@ pub(crate) struct Details {
     /// Print the fields that each update changed, with their old and new values
     #[arg(long)]
     diff: bool,
-    /// With -o changes, print the values of Secrets, in base64
+    /// With -o changes or --diff, print the values of Secrets, in base64
     #[arg(long)]
     show_secrets: bool,
     /// With -o changes, leave out the fields of the status, and updates that change nothing else
@@ -54,7 +54,9 @@ impl Details {
     pub(crate) fn check(self, form: Form) -> Result<(), &'static str> {
         match form {
             Form::Changes if self.objects => Err("-o changes prints no whole objects: omit --objects, or use -o json"),
-            Form::Table | Form::Json if self.show_secrets => Err("--show-secrets needs -o changes"),
+            Form::Table | Form::Json if self.show_secrets && !self.diff => {
+                Err("--show-secrets needs -o changes or --diff")
+            }
             Form::Table | Form::Json if self.hide_status => Err("--hide-status needs -o changes"),
             Form::Changes | Form::Table | Form::Json => Ok(()),
         }
@@ -163,7 +165,7 @@ impl Output {
         let mut changes = before.as_ref().zip(after.as_ref()).map(|(before, after)| diff(before, after));
         if self.target.is_secret() {
             for change in changes.iter_mut().flatten() {
-                change.hide_last_applied();
+                change.hide_secrets(self.sink.details.show_secrets);
             }
         }
         let whole = after.as_ref().filter(|_| self.sink.details.objects);

@@ -66,6 +66,7 @@ fn secrets_are_hidden_and_writers_named(kubeconfig: &Path) {
     let mut watches = [
         (start(&mut watch(kubeconfig, "secret/db --diff")), "synced"),
         (start(&mut watch(kubeconfig, "secret db --diff -ojson")), "synced"),
+        (start(&mut watch(kubeconfig, "secret/db --diff --show-secrets")), "synced"),
         (start(view().env("CLICOLOR_FORCE", "1").env("NO_COLOR", "1")), "watching secrets/db: 1 object"),
         (start(view().env("CLICOLOR_FORCE", "1").arg("--show-secrets")), "watching"),
     ];
@@ -89,8 +90,11 @@ fn secrets_are_hidden_and_writers_named(kubeconfig: &Path) {
             "{output}"
         );
     }
-    let [table, _, hidden, shown] = outputs;
-    assert!(table.contains(r#"~ data.pin: "b2xk" -> "bmV3""#), "{table}");
+    let [table, json, with_values, hidden, shown] = outputs;
+    for output in [table, json] {
+        assert!(output.contains("data.pin") && !output.contains("b2xk") && !output.contains("bmV3"), "{output}");
+    }
+    assert!(with_values.contains(r#"~ data.pin: "b2xk" -> "bmV3""#), "{with_values}");
     assert!(shown.contains("\u{1b}[32m\"bmV3\""), "{shown}");
     let mut fields: Vec<_> = hidden.lines().filter_map(|line| line.strip_prefix("  ")).collect();
     fields.sort_unstable();

@@ -182,3 +182,14 @@ fn hanging_reload_does_not_block_other_callers() {
     std::fs::write(&path, &ca.pem).unwrap();
     reader.join().unwrap();
 }
+
+#[test]
+fn broken_blocks_of_a_ca_bundle_are_skipped() {
+    let ca = Authority::new("cluster");
+    let without_end = "-----BEGIN CERTIFICATE-----\nQ0E=\n";
+    let not_base64 = "-----BEGIN CERTIFICATE-----\n*\n-----END CERTIFICATE-----\n";
+    for broken in [without_end, not_base64] {
+        let source = source(&https().with_ca(format!("{broken}{}{broken}", ca.pem)));
+        assert_eq!(next(&source, &ca.issue(&["127.0.0.1"], |_| ()), None), Ok("hello".into()));
+    }
+}

@@ -114,8 +114,7 @@ use std::time::Duration;
 /// encrypted.
 ///
 /// kubectl accepts these rare inputs, which are errors here: a server certificate marked `CA:TRUE` that is not in the CA file, a
-/// version 1 server certificate with `insecure-skip-tls-verify`, a broken PEM block in the CA file, and an EC key without its
-/// public half.
+/// version 1 server certificate with `insecure-skip-tls-verify`, and an EC key without its public half.
 ///
 /// # Proxies
 ///

@@ -39,6 +39,8 @@ fn kubeconfig_str_refuses_programs_and_files_by_field() {
         ("server: 'unix:/swordfish'", "", "server"),
         #[cfg(unix)]
         ("server: ' HTTP+UNIX://%2Fswordfish'", "", "server"),
+        #[cfg(unix)]
+        ("server: 'http+unix://%2Fswordfish/?a=b'", "", "server"),
         (HTTPS, "client-certificate: /swordfish, client-key-data: S0VZ", "client-certificate"),
         (HTTPS, "client-certificate-data: Q1JU, client-key: swordfish", "client-key"),
         (HTTPS, "token: swordfish, tokenFile: /swordfish", "tokenFile"),

@@ -4,8 +4,12 @@
 //! the column and, if the line starts with a known field, its name.
 
 use super::schema::Document;
+use crate::config::file::MAX_KUBECONFIG;
 use crate::error::{ConfigError, ConfigErrorKind};
 use serde_saphyr::DuplicateKeyPolicy;
+
+/// The most keys and values of a YAML file. An entry takes over four bytes for each, so the file's size is the real limit.
+const MAX_NODES: usize = MAX_KUBECONFIG as usize / 4;
 
 /// The keys that an error may name; anything else at the start of a line could be a piece of a secret.
 const FIELDS: &[&str] = &[
@@ -61,20 +65,42 @@ pub(super) fn parse(text: &str) -> Result<Document, ConfigError> {
     let document: Document = match serde_json::from_str(text).and_then(serde_json::from_value) {
         Ok(document) if is_json(text) => document,
         _ if text.trim().is_empty() => Document::default(),
-        _ => {
-            let options = serde_saphyr::options! { with_snippet: false, duplicate_keys: DuplicateKeyPolicy::LastWins };
-            let parsed: Result<Option<Document>, _> = serde_saphyr::from_str_with_options(text, options);
-            let failed = |location| match likely_mistake(text) {
-                Some(mistake) => format!("{}; {mistake}", describe(text, location)),
-                None => describe(text, location),
-            };
-            parsed.map_err(|error| syntax(failed(error.location())))?.unwrap_or_default()
-        }
+        _ => parse_yaml(text)?,
     };
     if !matches!(document.kind.as_deref(), None | Some("" | "Config")) {
         return Err(syntax("field kind: is not Config, so this file is not a kubeconfig".into()));
     }
     Ok(document)
+}
+
+fn parse_yaml(text: &str) -> Result<Document, ConfigError> {
+    // The parser still limits the depth, and what aliases expand to.
+    let budget = serde_saphyr::budget! {
+        max_nodes: MAX_NODES,
+        max_events: 2 * MAX_NODES,
+        max_anchors: MAX_NODES,
+        max_aliases: MAX_NODES,
+        max_merge_keys: MAX_NODES,
+        enforce_alias_anchor_ratio: false,
+    };
+    let options = serde_saphyr::options! {
+        with_snippet: false,
+        duplicate_keys: DuplicateKeyPolicy::LastWins,
+        budget: budget,
+    };
+    match serde_saphyr::from_str_with_options::<Option<Document>>(text, options) {
+        Ok(document) => Ok(document.unwrap_or_default()),
+        Err(serde_saphyr::Error::Budget { .. }) => {
+            Err(syntax("is nested too deeply or has too many values for a kubeconfig; is it the right file?".into()))
+        }
+        Err(error) => {
+            let place = describe(text, error.location());
+            Err(syntax(match likely_mistake(text) {
+                Some(mistake) => format!("{place}; {mistake}"),
+                None => place,
+            }))
+        }
+    }
 }
 
 /// Returns the first YAML document of `text`. In YAML, `---` or `...` at the start of a line always ends a document,

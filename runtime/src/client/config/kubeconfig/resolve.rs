@@ -12,6 +12,13 @@ use base64::{DecodeError, Engine};
 use serde_json::{Value, json};
 use std::path::Path;
 
+/// Parses the field `server`. Like client-go, it drops a query and a fragment.
+pub(super) fn parse_server(url: &str, scheme: Scheme) -> Result<Endpoint, ConfigError> {
+    let without_query = url.split(['?', '#']).next().unwrap_or(url);
+    // The cut may have split a password. The error for the whole URL does not quote it.
+    Endpoint::parse_with(without_query, Some(scheme)).or_else(|_| Endpoint::parse_with(url, Some(scheme)))
+}
+
 impl Cluster {
     /// An anonymous configuration for this cluster, which is defined in `file`.
     pub(super) fn resolve(&self, file: &Path, origin: String) -> Result<Config, ConfigError> {
@@ -24,7 +31,7 @@ impl Cluster {
         let ca_data = given(self.certificate_authority_data.clone());
         let ca_path = given(self.certificate_authority.clone());
         let scheme = if insecure || ca_data.is_some() || ca_path.is_some() { Scheme::Https } else { Scheme::Http };
-        let server = Endpoint::parse_with(&server, Some(scheme)).map_err(|error| error.at("field server"))?;
+        let server = parse_server(&server, scheme).map_err(|error| error.at("field server"))?;
         let ca = if server.is_tls() {
             bytes_of("certificate-authority", ca_data.as_deref(), ca_path.as_deref(), folder)?
         } else {

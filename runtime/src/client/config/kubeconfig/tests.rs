@@ -348,3 +348,25 @@ fn space_around_a_token_and_a_leftover_key_are_ignored() {
     let config = load(&single(HTTPS, "token: 't ', client-key: gone.key")).unwrap();
     assert_eq!(config.authorization(false).unwrap().unwrap().expose(), "Bearer t");
 }
+
+#[test]
+fn query_and_fragment_of_the_server_are_dropped() {
+    for server in ["https://a:6443/base?timeout=32s", "https://a:6443/base/#x", "https://a:6443/base?as=me@b"] {
+        let config = load(&single(&format!("server: '{server}'"), "")).unwrap();
+        assert_eq!(config.server.to_string(), "https://a:6443/base");
+    }
+    assert!(!cluster_error("server: 'https://me:MARKED?x@a'").contains("MARKED"));
+}
+
+#[test]
+fn yaml_with_thousands_of_contexts_loads() {
+    let entries = |entry: &str| {
+        String::from_iter((0..6_000).map(|n| format!("- name: n{n}\n{}", entry.replace('#', &n.to_string()))))
+    };
+    let clusters =
+        entries("  cluster:\n    server: https://c#\n    certificate-authority-data: *ca\n    tls-server-name: a\n");
+    let users = entries("  user:\n    token: t#\n    as: me\n    as-groups: [a, b, c, d, e, f, g, h, i, j]\n");
+    let contexts = entries("  context:\n    cluster: n#\n    user: n#\n    namespace: web\n");
+    let text = format!("ca: &ca Q0E=\nclusters:\n{clusters}users:\n{users}contexts:\n{contexts}");
+    assert_eq!(load_context(&text, Some("n5999")).unwrap().server.host(), "c5999");
+}

@@ -1,7 +1,8 @@
 //! [`Trust`]: what a kubeconfig may make this process do.
 
+use super::resolve::parse_server;
 use super::schema::{Cluster, User};
-use crate::config::Endpoint;
+use crate::config::Scheme;
 use crate::error::{ConfigError, ConfigErrorKind};
 
 /// The origin of a kubeconfig, which limits what it may refer to.
@@ -19,7 +20,7 @@ impl Trust {
     /// Call it before the cluster is resolved, which reads its files.
     pub(super) fn check_cluster(self, cluster: &Cluster) -> Result<(), ConfigError> {
         self.check_file("certificate-authority", &cluster.certificate_authority, "certificate-authority-data")?;
-        let server = cluster.server.as_deref().and_then(|server| Endpoint::parse(server).ok());
+        let server = cluster.server.as_deref().and_then(|server| parse_server(server, Scheme::Https).ok());
         self.check_local(
             server.is_some_and(|server| server.unix_socket().is_some()),
             "server",

@@ -127,21 +127,20 @@ pub(crate) fn identity(settings: &TlsSettings, chain: &[u8], key: &Secret) -> Re
     Ok(Arc::new(CertifiedKey::new(chain, key)))
 }
 
-/// At least one certificate. PEM errors are not passed on: they quote the text, and people paste keys there.
+/// At least one certificate. Like Go, it skips a block that does not decode.
+///
+/// PEM errors are not passed on: they quote the text, and people paste keys there.
 fn certificates(field: &str, pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, ConfigError> {
-    let mut found = Vec::new();
-    for (at, certificate) in CertificateDer::pem_slice_iter(pem).enumerate() {
-        let Ok(certificate) = certificate else {
-            return Err(fail(&format!(
-                "{field}: PEM block {} is broken ({}); copy the file again",
-                at + 1,
-                WHAT_BREAKS
-            )));
-        };
-        found.push(certificate);
-    }
+    // Each block is read alone, because the reader would join one that lacks its END line with the next.
+    let starts_block = |at: &usize| pem[*at..].starts_with(b"-----BEGIN ") && matches!(pem[at - 1], b'\n' | b'\r');
+    let bounds = Vec::from_iter([0].into_iter().chain((1..pem.len()).filter(starts_block)).chain([pem.len()]));
+    let blocks = bounds.windows(2).flat_map(|block| CertificateDer::pem_slice_iter(&pem[block[0]..block[1]]));
+    let blocks = Vec::from_iter(blocks);
+    let has_blocks = !blocks.is_empty();
+    let found = Vec::from_iter(blocks.into_iter().flatten());
     if found.is_empty() {
         let what = match pem {
+            _ if has_blocks => "PEM block 1 is broken (missing END line or invalid base64); copy the file again",
             _ if pem.iter().all(u8::is_ascii_whitespace) => "is empty; put the certificate there",
             [0x30, 0x80..=0x84, ..] => "is DER; convert it with `openssl x509 -inform der`",
             _ => "has no block that begins with -----BEGIN CERTIFICATE-----; put the certificate there as PEM",
@@ -150,8 +149,6 @@ fn certificates(field: &str, pem: &[u8]) -> Result<Vec<CertificateDer<'static>>,
     }
     Ok(found)
 }
-
-const WHAT_BREAKS: &str = "missing END line or invalid base64";
 
 fn private_key(pem: &Secret) -> Result<PrivateKeyDer<'static>, ConfigError> {
     let text = pem.expose();

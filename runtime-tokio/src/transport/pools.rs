@@ -13,19 +13,19 @@ use informer_runtime::transport::reuse::Attempts;
 use std::time::Duration;
 use tokio::runtime::{Handle, Id, RuntimeFlavor};
 use tokio::sync::Notify;
-use tokio::task::{self, yield_now};
+use tokio::task::yield_now;
 
 /// How long requests wait for another request's dial before one more dial starts. It is longer than most handshakes,
 /// and a small part of the time that a leader has to renew its Lease.
 pub(super) const DIAL_HEAD_START: Duration = Duration::from_secs(1);
 
-/// Lets a current-thread runtime read its connections, if the caller is the future of a `block_on`.
+/// Lets a current-thread runtime read its connections.
 ///
-/// Nothing reads them between two calls of `block_on`, and that future is polled first. It would otherwise choose a
-/// connection that the peer has closed meanwhile, and a write that fails there cannot be sent again.
+/// Nothing reads them between two calls of `block_on`, and its future and the queued tasks are polled first. They would
+/// otherwise choose a connection that the peer has closed meanwhile, and a write that fails there cannot be sent again.
 pub(super) async fn notice_closed_connections() {
     let is_current_thread = |runtime: Handle| runtime.runtime_flavor() == RuntimeFlavor::CurrentThread;
-    if task::try_id().is_none() && Handle::try_current().is_ok_and(is_current_thread) {
+    if Handle::try_current().is_ok_and(is_current_thread) {
         // The first yield polls the sockets, and the second runs the HTTP/2 tasks that this has woken.
         yield_now().await;
         yield_now().await;

@@ -78,8 +78,13 @@ fn write_succeeds_after_a_balancer_closed_the_connection_of_a_runtime_that_was_n
         let config = Config::from_url(&balancer.url()).unwrap().with_http_version(client.config().http_version);
         let client = Client::connect(config).unwrap();
         let kept = runtime();
-        for _ in 0..3 {
-            kept.block_on(write(&client));
+        for is_spawned in [false, false, true, true, false] {
+            if is_spawned {
+                let client = client.clone();
+                kept.block_on(kept.spawn(async move { write(&client).await })).unwrap();
+            } else {
+                kept.block_on(write(&client));
+            }
             let (socket, upstream) = connections.recv().unwrap();
             socket.shutdown(Shutdown::Both).unwrap();
             // On Linux, `splice` may have closed this side already. Under Wine, a shutdown does not end its blocked read.

@@ -17,6 +17,7 @@
 use super::error::WireError;
 use super::excerpt::excerpt;
 use super::gzip::Gunzip;
+use super::limits::{Limits, Padding};
 
 /// Decodes the content encoding of one response.
 #[derive(Debug)]
@@ -25,7 +26,7 @@ pub struct Body(Encoding);
 #[derive(Debug)]
 enum Encoding {
     Identity,
-    Gzip(Gunzip),
+    Gzip(Gunzip, Padding),
 }
 
 impl Body {
@@ -40,7 +41,7 @@ impl Body {
         if encoding.is_empty() || is("identity") {
             Ok(Body(Encoding::Identity))
         } else if is("gzip") || is("x-gzip") {
-            Ok(Body(Encoding::Gzip(Gunzip::new())))
+            Ok(Body(Encoding::Gzip(Gunzip::new(), Padding::default())))
         } else {
             Err(WireError::ContentEncoding { encoding: excerpt(encoding.as_bytes()) })
         }
@@ -57,24 +58,29 @@ impl Body {
         match &mut self.0 {
             Encoding::Identity if input.is_empty() => Ok(None),
             Encoding::Identity => Ok(Some(core::mem::take(input))),
-            Encoding::Gzip(gunzip) => Ok(gunzip.pull(input)?),
+            Encoding::Gzip(gunzip, padding) => {
+                let length = input.len();
+                let content = gunzip.pull(input)?;
+                padding.count(length - input.len(), content.is_some(), Limits::default())?;
+                Ok(content)
+            }
         }
     }
 
     pub(crate) fn is_compressed(&self) -> bool {
-        matches!(self.0, Encoding::Gzip(_))
+        matches!(self.0, Encoding::Gzip(..))
     }
 
     /// True for a gzip body without a complete member so far.
     pub(crate) fn is_in_first_member(&self) -> bool {
-        matches!(&self.0, Encoding::Gzip(gunzip) if gunzip.is_first)
+        matches!(&self.0, Encoding::Gzip(gunzip, _) if gunzip.is_first)
     }
 
     /// True if `pull` may return more content without any input beyond `input`.
     pub(crate) fn may_have_more(&self, input: &[u8]) -> bool {
         match &self.0 {
             Encoding::Identity => !input.is_empty(),
-            Encoding::Gzip(gunzip) => !input.is_empty() || !gunzip.is_complete(),
+            Encoding::Gzip(gunzip, _) => !input.is_empty() || !gunzip.is_complete(),
         }
     }
 
@@ -102,8 +108,8 @@ impl Body {
     /// [`WireError::Truncated`] if it ended within a gzip member.
     pub fn finish(&self) -> Result<(), WireError> {
         match &self.0 {
-            Encoding::Gzip(gunzip) if !gunzip.is_complete() => Err(WireError::Truncated),
-            Encoding::Gzip(_) | Encoding::Identity => Ok(()),
+            Encoding::Gzip(gunzip, _) if !gunzip.is_complete() => Err(WireError::Truncated),
+            Encoding::Gzip(..) | Encoding::Identity => Ok(()),
         }
     }
 }

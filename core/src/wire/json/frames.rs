@@ -31,7 +31,7 @@ use crate::object::Version;
 use crate::wire::batch::{ItemKind, RawBatch};
 use crate::wire::error::WireError;
 use crate::wire::excerpt::{clip, excerpt};
-use crate::wire::limits::Limits;
+use crate::wire::limits::{Limits, Padding};
 use crate::wire::status::Status;
 use alloc::borrow::Cow;
 use alloc::string::String;
@@ -86,6 +86,7 @@ pub struct FrameDecoder {
     has_first_frame: bool,
     /// Bytes of the body before the current feed.
     offset: u64,
+    padding: Padding,
     failed: Option<WireError>,
 }
 
@@ -94,7 +95,15 @@ impl FrameDecoder {
     pub fn new(limits: Limits) -> Self {
         let buffer = ValueBuffer::new();
         let start = BodyStart::default();
-        FrameDecoder { limits, buffer, start, has_first_frame: false, offset: 0, failed: None }
+        FrameDecoder {
+            limits,
+            buffer,
+            start,
+            has_first_frame: false,
+            offset: 0,
+            padding: Padding::default(),
+            failed: None,
+        }
     }
 
     /// Parses the next chunk and appends each complete event to `out`. Stops after a control frame.
@@ -107,7 +116,11 @@ impl FrameDecoder {
             return Err(error.clone());
         }
         let mut at = 0;
-        let result = self.read(bytes, &mut at, out);
+        let events = out.len();
+        let result = self.read(bytes, &mut at, out).and_then(|control| {
+            self.padding.count(at, control.is_some() || out.len() > events, self.limits)?;
+            Ok(control)
+        });
         self.offset += at as u64;
         match result {
             Ok(Some(control)) => Ok(Progress::Control { consumed: at, control }),

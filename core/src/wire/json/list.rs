@@ -33,7 +33,7 @@ use crate::object::Version;
 use crate::object::protobuf::PARTIAL_KIND;
 use crate::wire::batch::{ItemKind, RawBatch};
 use crate::wire::error::WireError;
-use crate::wire::limits::Limits;
+use crate::wire::limits::{Limits, Padding};
 use crate::wire::status::Status;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -63,6 +63,7 @@ pub struct ListDecoder {
     start: BodyStart,
     /// Bytes of the body before the current feed.
     offset: u64,
+    padding: Padding,
     member: Member,
     has_items: bool,
     end: ListEnd,
@@ -107,6 +108,7 @@ impl ListDecoder {
             buffer: ValueBuffer::new(),
             start: BodyStart::default(),
             offset: 0,
+            padding: Padding::default(),
             member: Member::Other,
             has_items: false,
             end: ListEnd::default(),
@@ -124,7 +126,9 @@ impl ListDecoder {
         if let Some(error) = &self.failed {
             return Err(error.clone());
         }
-        let result = self.read(bytes, out);
+        let items = out.len();
+        let result =
+            self.read(bytes, out).and_then(|()| self.padding.count(bytes.len(), out.len() > items, self.limits));
         if out.default_kind.is_none() && !out.is_empty() {
             // A list that was reduced to metadata does not name the kind of its objects.
             let kind = self.end.kind.strip_suffix("List").filter(|kind| *kind != PARTIAL_KIND);

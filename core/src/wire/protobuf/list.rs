@@ -10,6 +10,7 @@ use super::buffer::Buffer;
 use super::envelope::{MAGIC, parse_status, parse_type};
 use crate::object::protobuf::reader::{Invalid, MAX_VARINT, Payload, first_fields, varint};
 use crate::object::{Version, repair_utf8};
+use crate::wire::limits::Padding;
 use crate::wire::{ItemKind, Limits, ListEnd, RawBatch, WireError};
 use alloc::vec::Vec;
 
@@ -24,6 +25,7 @@ pub(crate) struct List {
     header: Vec<u8>,
     /// The position of the current header or value in the body.
     offset: u64,
+    padding: Padding,
     /// Where the list inside the envelope ends, once it has begun.
     list_end: Option<u64>,
     end: ListEnd,
@@ -45,7 +47,13 @@ impl List {
         List { limits, value: Some((Part::Magic, MAGIC.len())), ..List::default() }
     }
 
-    pub(crate) fn feed(&mut self, mut bytes: &[u8], out: &mut RawBatch) -> Result<(), WireError> {
+    pub(crate) fn feed(&mut self, bytes: &[u8], out: &mut RawBatch) -> Result<(), WireError> {
+        let items = out.len();
+        self.read(bytes, out)?;
+        self.padding.count(bytes.len(), out.len() > items, self.limits)
+    }
+
+    fn read(&mut self, mut bytes: &[u8], out: &mut RawBatch) -> Result<(), WireError> {
         loop {
             if let Some((part, length)) = self.value {
                 let Some(value) = self.buffer.take(length, &mut bytes) else { return Ok(()) };

@@ -69,6 +69,7 @@ pub mod decode {
 
 /// What error messages may say, and what error responses mean.
 pub mod errors {
+    pub use crate::escape::shorten;
     pub use crate::redact::{MessageOrigin, redact};
     pub use crate::wire::status::may_be_applied;
 }

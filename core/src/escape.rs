@@ -1,5 +1,7 @@
 //! Escapes untrusted text for terminals, log lines and shells.
 
+use alloc::borrow::Cow;
+use alloc::format;
 use alloc::string::{String, ToString};
 use core::fmt::{self, Write};
 
@@ -44,6 +46,20 @@ impl Escaped<()> {
     }
 }
 
+/// The most bytes of one input or message that an error keeps, as for the message of a `Status`.
+const MAX_QUOTED_BYTES: usize = 4096;
+
+/// Leaves out the middle of a text that is too long for an error. Its ends name the subject and the cause.
+pub fn shorten(text: &str) -> Cow<'_, str> {
+    if text.len() <= MAX_QUOTED_BYTES {
+        return Cow::Borrowed(text);
+    }
+    let half = (MAX_QUOTED_BYTES - '…'.len_utf8()) / 2;
+    let start = (0..=half).rev().find_map(|end| text.get(..end)).unwrap_or_default();
+    let end = (text.len() - half..).find_map(|start| text.get(start..)).unwrap_or_default();
+    Cow::Owned(format!("{start}…{end}"))
+}
+
 /// Displays a value as one argument of a suggested command, quoted if a POSIX shell needs that.
 pub(crate) struct ShellWord<T>(pub T);
 
@@ -85,7 +101,6 @@ impl Write for Escaper<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use alloc::format;
 
     #[test]
     fn escapes_controls_and_keeps_other_text() {
@@ -104,5 +119,13 @@ mod tests {
     #[test]
     fn pads_the_escaped_text() {
         assert_eq!(format!("{:>5}", Escaped("a\n")), r"  a\n");
+    }
+
+    #[test]
+    fn long_text_keeps_its_ends() {
+        let text = format!("start{}end", "ü".repeat(10_000));
+        let short = shorten(&text);
+        assert!(short.len() <= MAX_QUOTED_BYTES && short.starts_with("startü") && short.ends_with("üend"), "{short}");
+        assert_eq!(shorten(&short), short);
     }
 }

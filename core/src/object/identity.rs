@@ -3,9 +3,9 @@
 //! Each is generic over its storage. The plain name owns its string. `KeyRef`, `UidRef` and `VersionRef` borrow it,
 //! usually from an [`Obj`](super::Obj), and are `Copy`. Both forms compare, order and hash alike.
 
-use crate::escape::Escaped;
+use crate::escape::{Escaped, shorten};
 use alloc::boxed::Box;
-use alloc::string::{String, ToString};
+use alloc::string::String;
 use alloc::sync::Arc;
 use core::borrow::Borrow;
 use core::cmp::Ordering;
@@ -116,7 +116,7 @@ impl core::str::FromStr for Key {
     fn from_str(text: &str) -> Result<Self, KeyError> {
         let (namespace, name) = split(text);
         if name.is_empty() || name.contains('/') || (namespace.is_empty() && text.contains('/')) {
-            return Err(KeyError(text.to_string()));
+            return Err(KeyError(shorten(text).into()));
         }
         Ok(Key(Arc::from(text)))
     }
@@ -512,6 +512,7 @@ pub(crate) fn same_incarnation(a: UidRef<'_>, b: UidRef<'_>) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use alloc::string::ToString;
 
     #[test]
     fn key_uid_and_version_serialize_unchanged() {

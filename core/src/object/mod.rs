@@ -68,8 +68,9 @@ pub use owner::{OwnerError, OwnersMut, controller_reference, set_controller_refe
 pub use protobuf::Schema;
 pub use resource::{ParseResourceError, Resource};
 pub use string_map::StringMap;
+pub use update_body::UpdateBody;
 
-use crate::escape::Escaped;
+use crate::escape::{Escaped, shorten};
 use alloc::string::{String, ToString};
 use core::fmt;
 use core::ops::Deref;
@@ -214,7 +215,7 @@ impl DecodeError {
 
 impl fmt::Display for DecodeError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}", Escaped(&self.0))
+        write!(f, "{}", Escaped(shorten(&self.0)))
     }
 }
 

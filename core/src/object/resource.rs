@@ -1,5 +1,6 @@
 //! [`Resource`]: which collection of the API an informer reads.
 
+use crate::escape::shorten;
 use alloc::borrow::Cow;
 use alloc::string::{String, ToString};
 use core::fmt;
@@ -217,7 +218,7 @@ impl fmt::Display for ParseResourceError {
             f,
             "{:?} is not a known resource: write \"pods\", \"deployments.apps\", or with its version \
              \"widgets.v1.example.com\", or resolve it with Client::discover",
-            self.0
+            shorten(&self.0)
         )
     }
 }

@@ -1,7 +1,7 @@
 //! [`Failure`]: an error that an informer reports and recovers from.
 
 use super::Phase;
-use crate::escape::Escaped;
+use crate::escape::{Escaped, shorten};
 use crate::object::Resource;
 use crate::time::Duration;
 use crate::wire::{Status, WireError, standard_reason};
@@ -233,7 +233,7 @@ pub(super) struct Fault {
 
 impl Fault {
     pub(super) fn new(reason: &str, message: impl fmt::Display) -> Self {
-        Fault { code: 0, reason: reason.to_string(), message: message.to_string(), is_routine: false }
+        Fault { code: 0, reason: reason.to_string(), message: shorten(&message.to_string()).into(), is_routine: false }
     }
 
     /// Marks the fault as [routine](Failure::is_routine).

@@ -1,5 +1,6 @@
 //! Errors from parsing and building selectors.
 
+use crate::escape::shorten;
 use alloc::borrow::Cow;
 use alloc::boxed::Box;
 use alloc::string::{String, ToString};
@@ -132,13 +133,13 @@ impl fmt::Display for Expected {
 
 impl fmt::Display for SelectorError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} {:?}: ", self.kind, self.text)?;
+        write!(f, "{} {:?}: ", self.kind, shorten(&self.text))?;
         match &self.problem {
             SelectorProblem::Unexpected { found, expected } if found.is_empty() => {
                 write!(f, "ends at byte {}, expected {expected}", self.at)
             }
             SelectorProblem::Unexpected { found, expected } => {
-                write!(f, "found {found:?} at byte {}, expected {expected}", self.at)
+                write!(f, "found {:?} at byte {}, expected {expected}", shorten(found), self.at)
             }
             SelectorProblem::Label(error) => write!(f, "at byte {}: {error}", self.at),
         }
@@ -197,7 +198,7 @@ impl LabelError {
 
 impl fmt::Display for LabelError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:?} is not a valid {}: {}", self.text, self.part, self.rule)
+        write!(f, "{:?} is not a valid {}: {}", shorten(&self.text), self.part, shorten(&self.rule))
     }
 }
 

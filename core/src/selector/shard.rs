@@ -1,5 +1,6 @@
 //! [`Shard`]: selects the objects whose hash is in one of several equal ranges.
 
+use crate::escape::shorten;
 use crate::rng::Rng;
 use alloc::format;
 use alloc::string::String;
@@ -122,7 +123,11 @@ pub struct ShardError(String);
 
 impl fmt::Display for ShardError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "invalid shard {:?}: expected INDEX/COUNT, as in 0/4 to 3/4, with a count of at most 65535", self.0)
+        write!(
+            f,
+            "invalid shard {:?}: expected INDEX/COUNT, as in 0/4 to 3/4, with a count of at most 65535",
+            shorten(&self.0)
+        )
     }
 }
 

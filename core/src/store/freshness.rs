@@ -26,7 +26,7 @@
 //! ```
 
 use super::Store;
-use crate::escape::Escaped;
+use crate::escape::{Escaped, shorten};
 use crate::object::{Key, Obj, Version, VersionRef};
 use core::cmp::Ordering;
 use core::fmt;
@@ -94,13 +94,17 @@ impl fmt::Display for Unreachable {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         Escaped::write(f, |f| match self {
             Unreachable::Incomparable { asked, stands_for } if stands_for.is_empty() => {
-                write!(f, "{:?} is not a comparable resource version: it must be a decimal number", asked.as_str())
+                write!(
+                    f,
+                    "{:?} is not a comparable resource version: it must be a decimal number",
+                    shorten(asked.as_str())
+                )
             }
             Unreachable::Incomparable { asked, stands_for } => write!(
                 f,
                 "{:?} cannot be compared with {:?}, the version of the cache: both must be decimal numbers",
-                asked.as_str(),
-                stands_for.as_str()
+                shorten(asked.as_str()),
+                shorten(stands_for.as_str())
             ),
             Unreachable::SetBack { asked, stands_for } => write!(
                 f,

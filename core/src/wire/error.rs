@@ -2,7 +2,7 @@
 
 use super::gzip::GzipError;
 use super::status::Status;
-use crate::escape::Escaped;
+use crate::escape::{Escaped, shorten};
 use alloc::string::String;
 use core::fmt;
 
@@ -101,7 +101,7 @@ impl WireError {
                 f.write_str("the body is an object without \"kind\" and \"items\", so it is not a list")
             }
             WireError::NotAList { kind } => {
-                write!(f, "the body is a {kind:?}, not a list; does the path name one object?")
+                write!(f, "the body is a {:?}, not a list; does the path name one object?", shorten(kind))
             }
             WireError::ContentEncoding { encoding } => write!(
                 f,

@@ -63,3 +63,32 @@ fn errors_do_not_repeat_their_sources() {
         }
     }
 }
+
+#[test]
+fn errors_quote_only_the_ends_of_a_huge_input() {
+    use informer_core::selector::{FieldSelector, LabelSelector};
+    use informer_core::store::checkpoint::Saved;
+
+    let huge = "a/".repeat(500_000);
+    let read = |of: &str, line: String| {
+        let head = format!(r#"{{"informerState":1,"of":"{of}","schema":"()","resourceVersion":"9","objects":1}}"#);
+        Saved::<()>::read("pods", [head.as_str(), line.as_str()], |_| Ok(())).unwrap_err().to_string()
+    };
+    let list = format!(r#"{{"kind":"{huge}"}}"#);
+    let mut decoder = informer_core::wire::ListDecoder::new(Default::default());
+    decoder.feed(list.as_bytes(), &mut informer_core::wire::RawBatch::new()).unwrap();
+    for (message, cause) in [
+        (
+            read("pods", format!(r#"{{"key":"{huge}","uid":"u","resourceVersion":"7","object":null}}"#)),
+            "not a valid key",
+        ),
+        (read(&huge, String::new()), "not to pods"),
+        (huge.parse::<informer_core::Key>().unwrap_err().to_string(), "not a valid key"),
+        (huge.parse::<informer_core::Resource>().unwrap_err().to_string(), "not a known resource"),
+        (huge.parse::<LabelSelector>().unwrap_err().to_string(), "not a valid label key"),
+        (huge.parse::<FieldSelector>().unwrap_err().to_string(), "expected"),
+        (decoder.finish().unwrap_err().to_string(), "not a list"),
+    ] {
+        assert!(message.len() < 10_000 && message.contains(cause), "{cause}: {} bytes", message.len());
+    }
+}

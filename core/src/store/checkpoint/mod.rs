@@ -61,6 +61,7 @@ mod origin;
 pub use origin::Origin;
 
 use super::{BadItem, Store};
+use crate::escape::shorten;
 use crate::object::{ContentHash, DecodeError, Key, Obj, UidRef, Version};
 use alloc::borrow::Cow;
 use alloc::boxed::Box;
@@ -385,7 +386,7 @@ pub enum SavedError {
 
 impl SavedError {
     fn at(line: usize, reason: impl fmt::Display) -> Self {
-        SavedError::Line { line, reason: reason.to_string() }
+        SavedError::Line { line, reason: shorten(&reason.to_string()).into() }
     }
 
     /// Checks that two collection names match. An empty name matches any other.
@@ -397,7 +398,7 @@ impl SavedError {
         if is == wanted || is.is_empty() || wanted.is_empty() {
             return Ok(());
         }
-        Err(SavedError::Other { is: is.to_string(), wanted: wanted.to_string() })
+        Err(SavedError::Other { is: shorten(is).into(), wanted: wanted.to_string() })
     }
 
     /// Checks that two schema names match. An empty name matches any other.
@@ -409,7 +410,7 @@ impl SavedError {
         if is == wanted || is.is_empty() || wanted.is_empty() {
             return Ok(());
         }
-        Err(SavedError::OtherSchema { is: is.to_string(), wanted: wanted.to_string() })
+        Err(SavedError::OtherSchema { is: shorten(is).into(), wanted: wanted.to_string() })
     }
 }
 

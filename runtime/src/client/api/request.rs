@@ -5,6 +5,7 @@ use super::delete_options::DeleteOptions;
 use super::options::PatchType;
 use super::path;
 use crate::error::Error;
+use informer_core::__private::errors::shorten;
 use informer_core::wire::Verb;
 use informer_core::{Key, KeyRef, Resource};
 use serde::Serialize;
@@ -101,7 +102,7 @@ impl ApiRequest {
 
     /// The method and target, as in `GET /api/v1/namespaces/web/pods/a`.
     pub fn describe(&self) -> String {
-        format!("{} {}", self.verb.method(), self.target)
+        format!("{} {}", self.verb.method(), shorten(&self.target))
     }
 
     /// True for a read, which can safely be sent again if its connection breaks before the response arrives.
@@ -230,7 +231,7 @@ impl ApiRequest {
 
     /// The error for a request that is rejected before it is sent.
     pub(super) fn invalid(&self, why: impl fmt::Display) -> Error {
-        Error::not_sent(self.describe(), why, None)
+        Error::not_sent(self.describe(), shorten(&why.to_string()), None)
     }
 
     fn unserializable(&self, error: serde_json::Error) -> Error {

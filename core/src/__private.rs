@@ -111,6 +111,11 @@ pub mod number {
     pub use crate::object::number::{PlainValue, canonical, parse_value};
 }
 
+/// Paged lists.
+pub mod pages {
+    pub use crate::wire::page_chain::{MAX_PAGES, PageChain};
+}
+
 /// Parsers of the API's dates and quantities.
 pub mod parse {
     pub use crate::wire::date::parse_timestamp;

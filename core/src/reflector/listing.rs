@@ -17,13 +17,11 @@ use super::tuning::Tuning;
 use super::{CompleteList, Effect, End, ItemSource, Phase, Reflector, State};
 use crate::object::{Resource, Version};
 use crate::time::{Deadline, Duration, Time};
+use crate::wire::page_chain::PageChain;
 use crate::wire::{Body, Head, ListEnd, ListParser, RawBatch, Status, Verb, WireError, excerpt};
-use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
-use core::hash::BuildHasher;
-use foldhash::fast::FixedState;
 
 /// By default, the server aborts a response after 60 s.
 const SLOW_PAGE: Duration = Duration::from_secs(55);
@@ -40,8 +38,7 @@ pub(super) struct Listing {
     pages: u32,
     /// How many objects the page in flight has delivered.
     page_objects: usize,
-    /// Hashes of the continue tokens followed so far, to detect a loop.
-    tokens: BTreeSet<u64>,
+    tokens: PageChain,
     /// The first page's resource version, which is that of the whole list.
     version: Option<Version>,
     /// Whether any item so far had a resource version; `None` before the first item.
@@ -148,7 +145,7 @@ impl Reflector {
             reader: None,
             pages: 1,
             page_objects: 0,
-            tokens: BTreeSet::new(),
+            tokens: PageChain::default(),
             version: None,
             item_has_version: None,
             meter: Meter::new(now),
@@ -260,10 +257,7 @@ impl Reflector {
         }
         let version = listing.version.get_or_insert(end.version).clone();
         if !end.continue_token.is_empty() {
-            let is_new_token = listing.tokens.insert(FixedState::default().hash_one(&end.continue_token));
-            if !is_new_token || listing.pages >= self.config.tuning.pages {
-                let cause = if is_new_token { "it has too many pages" } else { "the server repeated a continue token" };
-                let text = format!("the list does not end: {cause} ({} pages read)", listing.pages);
+            if let Err(text) = listing.tokens.follow(&end.continue_token, self.config.tuning.pages) {
                 self.listing_failed(now, Fault::new(reason::UNDECODABLE, text), Delay::Step);
                 return;
             }

@@ -170,7 +170,7 @@ impl Default for Tuning {
             internal_errors: 5,
             streaming_tries: 3,
             unbookmarked_streams: 2,
-            pages: 100_000,
+            pages: crate::wire::page_chain::MAX_PAGES,
             streaming_stall: s(15),
             catch_up_relist_bytes: 4 << 20,
             poll_interval: s(30),

@@ -18,6 +18,7 @@
 //! | `body`, `gzip`, `crc32` | the content encoding |
 //! | `json`, `protobuf` | list and watch bodies |
 //! | `accept` | the choice between them |
+//! | `page_chain` | the continue tokens of one list |
 //! | `batch` | undecoded objects with their identity |
 //! | `status`, `error`, `excerpt`, `limits` | errors and limits |
 //!
@@ -48,6 +49,7 @@ mod gzip;
 mod head;
 mod json;
 mod limits;
+pub(crate) mod page_chain;
 mod percent;
 mod protobuf;
 pub(crate) mod quantity;

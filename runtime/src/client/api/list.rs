@@ -97,11 +97,6 @@ impl ApiRequest {
         let mut decoder = ListDecoder::new(Limits::default());
         let mut batch = RawBatch::new();
         let end = decoder.feed(body, &mut batch).and_then(|()| decoder.finish()).map_err(DecodeError::new)?;
-        let query = self.target.split_once('?').unwrap_or_default().1;
-        if informer_core::wire::query_pairs(query).any(|(name, sent)| name == "continue" && sent == end.continue_token)
-        {
-            return Err(DecodeError::new("the server repeated the continue token, so the list would never end"));
-        }
         let mut resource = self.resource.clone();
         if resource.kind.is_empty() && end.kind != "PartialObjectMetadataList" {
             resource.kind = end.kind.strip_suffix("List").unwrap_or_default().to_owned().into();

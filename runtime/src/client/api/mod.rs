@@ -22,7 +22,7 @@ mod metadata_only;
 mod operation;
 mod options;
 mod outgoing;
-mod pager;
+pub(crate) mod pager;
 mod path;
 pub(crate) mod plan_log;
 mod planned_write;

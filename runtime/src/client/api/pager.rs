@@ -5,7 +5,9 @@ use super::list::{DEFAULT_PAGE_SIZE, ListOptions, ObjectList};
 use super::operation::Operation;
 use super::verbs::Verbs;
 use crate::error::Error;
+use informer_core::__private::pages::{MAX_PAGES, PageChain};
 use informer_core::Object;
+use informer_core::object::DecodeError;
 
 /// How often a list starts again because its continue token expired.
 const MAX_RESTARTS: u32 = 3;
@@ -20,6 +22,9 @@ pub struct Pager<T> {
     /// The current page size; 0 for no limit.
     limit: u32,
     token: Option<String>,
+    tokens: PageChain,
+    /// Describes the request in flight.
+    request: String,
     reads_all: bool,
     was_too_large: bool,
     restarts: u32,
@@ -38,19 +43,40 @@ impl<T: Object> Pager<T> {
         let limit = options.limit();
         let options = options.clone();
         let token = token.map(String::from);
-        Pager { options, limit, token, reads_all: false, was_too_large: false, restarts: 0, list: None }
+        Pager {
+            options,
+            limit,
+            token,
+            tokens: PageChain::default(),
+            request: String::new(),
+            reads_all: false,
+            was_too_large: false,
+            restarts: 0,
+            list: None,
+        }
     }
 
     /// The next request, whose result goes to [`record`](Self::record).
-    pub fn operation(&self, verbs: &Verbs, namespace: &str) -> Result<Operation<ObjectList<T>>, Error> {
-        verbs.list(namespace, &self.options.clone().page_size(self.limit), self.token.as_deref())
+    pub fn operation(&mut self, verbs: &Verbs, namespace: &str) -> Result<Operation<ObjectList<T>>, Error> {
+        let operation = verbs.list(namespace, &self.options.clone().page_size(self.limit), self.token.as_deref())?;
+        self.request = operation.request.describe();
+        Ok(operation)
     }
 
     /// Takes the result of a request. Returns the list when it is complete.
     pub fn record(&mut self, result: Result<ObjectList<T>, Error>) -> Result<Option<ObjectList<T>>, Error> {
         match result {
-            Ok(page) if !self.reads_all => return Ok(Some(page)),
+            Ok(page) if !self.reads_all => {
+                // The caller's own loop would not end either if a page led to itself.
+                for token in self.token.iter().chain(&page.continue_token) {
+                    follow(&mut self.tokens, token, &self.request)?;
+                }
+                return Ok(Some(page));
+            }
             Ok(mut page) => {
+                if let Some(token) = &page.continue_token {
+                    follow(&mut self.tokens, token, &self.request)?;
+                }
                 self.token = page.continue_token.take();
                 match &mut self.list {
                     Some(list) => list.items.append(&mut page.items),
@@ -61,6 +87,7 @@ impl<T: Object> Pager<T> {
             Err(error) if error.has_status(410) && self.list.is_some() && self.restarts < MAX_RESTARTS => {
                 self.list = None;
                 self.token = None;
+                self.tokens = PageChain::default();
                 self.restarts += 1;
                 // As in client-go: one response cannot expire again.
                 if !self.was_too_large {
@@ -80,6 +107,11 @@ impl<T: Object> Pager<T> {
         }
         Ok(None)
     }
+}
+
+/// Records the `token` in the response to `request`. Fails if the list does not end.
+pub(crate) fn follow(tokens: &mut PageChain, token: &str, request: &str) -> Result<(), Error> {
+    tokens.follow(token, MAX_PAGES).map_err(|why| Error::undecodable_response(request.into(), DecodeError::new(why)))
 }
 
 #[cfg(test)]
@@ -113,6 +145,7 @@ mod tests {
             (&["a", "large", "b", "last"][..], "500 500a 31a 31b", Some(3)),
             (&["a", "expired", "last"], "500 500a 0", Some(1)),
             (&["a", "expired", "large", "b", "expired", "c", "last"], "500 500a 0 500 500b 500 500c", Some(2)),
+            (&["a", "b"], "500 500a 500b", None),
             (&["large"], "500 31 1", None),
             (&["expired"], "500", None),
             (&["a", "expired"], "500 500a 0 0a 0 0a 0 0a", None),
@@ -125,6 +158,7 @@ mod tests {
     fn list_page_shrinks_only_a_limited_page_and_never_restarts() {
         let page = |size| Pager::one_page(&ListOptions::default().page_size(size), Some("a"));
         assert_eq!(run(page(100), &["large", "b"]), ("100a 6a".into(), Some(1)));
+        assert_eq!(run(page(100), &["a"]), ("100a".into(), None));
         assert_eq!(run(page(0), &["large"]), ("0a".into(), None));
         assert_eq!(run(page(100), &["expired"]), ("100a".into(), None));
     }

@@ -9,7 +9,9 @@ use super::response::decode;
 use super::state::OperatorState;
 use crate::api::ListOptions;
 use crate::api::adapter::Verbs;
+use crate::api::pager::follow;
 use crate::error::Error;
+use informer_core::__private::pages::PageChain;
 use informer_core::object::MetadataOnly;
 use informer_core::{DynamicObject, Key};
 use serde::Deserialize;
@@ -56,9 +58,11 @@ pub(super) async fn find_former_parent(
 
     let verbs = Verbs::new(state.rules.parents.clone(), "");
     let mut token = None;
+    let mut tokens = PageChain::default();
     loop {
         let request =
             verbs.list::<MetadataOnly<DynamicObject>>(parents_namespace, &ListOptions::default(), token.as_deref())?;
+        let description = request.request().describe();
         let page: Page = decode(&client.send_request(request.undecoded()).await?)?;
         for Item { metadata } in page.items.unwrap_or_default() {
             if let Some(answer) = answers.get_mut(&metadata.uid) {
@@ -66,9 +70,8 @@ pub(super) async fn find_former_parent(
             }
         }
         token = page.metadata.token.filter(|token| !token.is_empty());
-        if token.is_none() {
-            break;
-        }
+        let Some(token) = &token else { break };
+        follow(&mut tokens, token, &description)?;
     }
 
     let answer = answers[uid].clone();

@@ -79,6 +79,25 @@ impl Formatter for ServerFormat {
         }
     }
 
+    /// Writes the strings of a `RawValue` like any others, without the whitespace between its tokens. YAML rejects an
+    /// escaped surrogate pair, an escaped slash, and a line break before a colon.
+    fn write_raw_fragment<W: Write + ?Sized>(&mut self, out: &mut W, mut json: &str) -> io::Result<()> {
+        if json.bytes().all(|byte| matches!(byte, b' '..=b'~')) && !json.contains("\\u") && !json.contains("\\/") {
+            return out.write_all(json.as_bytes());
+        }
+        loop {
+            let (tokens, rest) = json.split_at(json.find('"').unwrap_or(json.len()));
+            for token in tokens.split_ascii_whitespace() {
+                out.write_all(token.as_bytes())?;
+            }
+            let mut strings = serde_json::Deserializer::from_str(rest).into_iter::<String>();
+            // Either the JSON has ended, or the string has half a surrogate pair, which is left to the server.
+            let Some(Ok(string)) = strings.next() else { return out.write_all(rest.as_bytes()) };
+            out.write_all(&encode(&string)?)?;
+            json = &rest[strings.byte_offset()..];
+        }
+    }
+
     /// An apply body is parsed as YAML, which rejects these characters or treats them as line breaks.
     fn write_string_fragment<W: Write + ?Sized>(&mut self, out: &mut W, text: &str) -> io::Result<()> {
         let mut start = 0;
@@ -90,5 +109,23 @@ impl Formatter for ServerFormat {
             }
         }
         out.write_all(&text.as_bytes()[start..])
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn raw_value_is_encoded_so_that_yaml_reads_the_same_strings() {
+        for (raw, expected) in [
+            ("{\"a\u{85}\"\n\t: [1.50, \"b \u{85}\\\"\"] }", r#"{"a\u0085":[1.50,"b \u0085\""]}"#),
+            (r#"["\ud83d\ude00", "\\ud83d"]"#, r#"["😀","\\ud83d"]"#),
+            (r#"["a\/b"]"#, r#"["a/b"]"#),
+            (r#"["é", "\ud83d"]"#, r#"["é","\ud83d"]"#),
+        ] {
+            let raw = RawValue::from_string(raw.into()).unwrap();
+            assert_eq!(String::from_utf8(encode(&raw).unwrap()).unwrap(), expected);
+        }
     }
 }

@@ -63,8 +63,9 @@ impl ApiRequest {
     fn restore_preconditions(&mut self) {
         if let Ok(mut body) = serde_json::from_slice(&self.body)
             && restore_preconditions(&mut body)
+            && let Ok(json) = super::body::encode(&body)
         {
-            self.body = body.to_string().into_bytes();
+            self.body = json;
         }
     }
 

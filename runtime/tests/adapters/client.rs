@@ -1,7 +1,8 @@
 //! Reads and writes of single objects.
 #![allow(deprecated)] // these tests also cover the verbs of `Client`
 
-use super::adapter::{Api, DeleteOptions, Preconditions, PropagationPolicy, Uid};
+use super::adapter::{Api, DeleteOptions, ListOptions, Preconditions, PropagationPolicy, Uid};
+use super::mock_server::MockServer;
 use super::*;
 use serde_json::{Value, json};
 
@@ -76,7 +77,7 @@ fn delete_applies_the_propagation_policy_and_reports_finalizers() {
         let served = serve();
         let jobs = client(&served).api_of::<DynamicObject>(Resource::namespaced("batch", "v1", "jobs", "Job"));
         for (name, options, waits_for) in [
-            ("by-itself", DeleteOptions::default(), Some("orphan")),
+            ("by-itself", DeleteOptions::default(), None),
             ("later", Background.into(), None),
             ("first", Foreground.into(), Some("foregroundDeletion")),
             ("stay", Orphan.into(), Some("orphan")),
@@ -92,7 +93,7 @@ fn delete_applies_the_propagation_policy_and_reports_finalizers() {
             assert_eq!(there.is_err_and(|error| error.is_not_found()), deletion.is_gone(), "{name}");
         }
         // A Job that is already waiting to orphan its Pods can be deleted with another policy.
-        let after_all = block_on(jobs.delete(&Key::new("web", "by-itself"), Background)).unwrap();
+        let after_all = block_on(jobs.delete(&Key::new("web", "stay"), Background)).unwrap();
         assert!(after_all.is_gone(), "{after_all:?}");
     });
 }
@@ -176,5 +177,69 @@ fn read_that_times_out_on_a_reused_connection_reports_no_response() {
             let request = format!("GET /api/v1/namespaces/web/configmaps/{name}");
             assert_eq!(error.to_string(), format!("{request}: no response within 200ms"));
         }
+    });
+}
+
+#[test]
+fn delete_takes_the_pods_of_a_job_or_replication_controller_by_default() {
+    on_single_thread(|| {
+        for (group, plural, policy) in [
+            ("batch", "jobs", json!("Background")),
+            ("", "replicationcontrollers", json!("Background")),
+            ("example.com", "jobs", Value::Null),
+        ] {
+            let server = MockServer::start(false, |_| {
+                (200, json!({"kind": "Status", "apiVersion": "v1", "status": "Success", "details": {"name": "a"}}))
+            });
+            let api = client_of(&server.url).api_of::<DynamicObject>(Resource::namespaced(group, "v1", plural, ""));
+            _ = block_on(api.delete(&Key::new("web", "a"), DeleteOptions::default())).unwrap();
+            block_on(api.delete_collection("web", &ListOptions::default(), DeleteOptions::default())).unwrap();
+            for request in server.requests() {
+                let options: Value = serde_json::from_str(&request.body).unwrap_or_default();
+                assert_eq!(options["propagationPolicy"], policy, "{}", request.head);
+            }
+        }
+    });
+}
+
+#[test]
+fn write_that_could_take_effect_twice_is_retried_only_if_it_was_rejected() {
+    on_single_thread(|| {
+        let generated = json!({"metadata": {"generateName": "a-"}});
+        let named = json!({"metadata": {"generateName": "a-", "name": "a"}});
+        let append = json!([{"op": "add", "path": "/spec/items/-", "value": 1}]);
+        for (body, code, is_retried) in
+            [(&generated, 504, false), (&append, 504, false), (&generated, 429, true), (&named, 504, true)]
+        {
+            let has_failed = AtomicBool::new(false);
+            let script = Script::start(move |_| match has_failed.swap(true, Ordering::Relaxed) {
+                true => Reply::Respond(201, json!({"metadata": {"name": "a"}}).to_string()),
+                false => Reply::talk(move |stream| {
+                    let head = format!("HTTP/1.1 {code} X\r\nretry-after: 0\r\nconnection: close\r\n");
+                    _ = std::io::Write::write_all(stream, format!("{head}content-length: 0\r\n\r\n").as_bytes());
+                }),
+            });
+            let api = client_of(&script.url()).api::<Widget>();
+            let result = match body.is_array() {
+                true => block_on(api.json_patch(&Key::new("web", "a"), body)),
+                false => block_on(api.create("web", body)),
+            };
+            assert_eq!(script.requests().len(), 1 + usize::from(is_retried), "{body} after {code}");
+            assert_eq!(result.err().map(|error| error.is_outcome_unknown()), (!is_retried).then_some(true));
+        }
+    });
+}
+
+#[test]
+fn list_fails_on_a_cycle_of_continue_tokens() {
+    on_single_thread(|| {
+        let pages = AtomicUsize::new(0);
+        let server = MockServer::start(false, move |_| {
+            let token = ["a", "b", "a", "b", ""][pages.fetch_add(1, Ordering::Relaxed)];
+            (200, json!({"kind": "WidgetList", "metadata": {"resourceVersion": "1", "continue": token}, "items": []}))
+        });
+        let error = block_on(client_of(&server.url).api::<Widget>().list("", &ListOptions::default())).unwrap_err();
+        let expected = "the list does not end: the server repeated a continue token (3 pages read)";
+        assert!(error.to_string().ends_with(expected), "{error}");
     });
 }

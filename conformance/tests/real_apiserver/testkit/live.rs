@@ -299,3 +299,30 @@ fn kubectl_bypasses_faults_and_its_changes_are_awaited() {
     assert_eq!(live.names("gadgets"), [""; 0]);
     assert_eq!(live.names("pods"), [""; 0]);
 }
+
+#[test]
+#[ignore = "needs kube-controller-manager"]
+fn default_delete_of_a_job_or_replication_controller_takes_its_pods() {
+    let live = Live::start();
+    let mut controller = workload("ReplicationController", "old", "web");
+    controller["apiVersion"] = "v1".into();
+    controller["spec"]["selector"] = json!({"app": "old"});
+    for object in [controller, job("one", "web"), job("all", "web")] {
+        live.apply(&object);
+    }
+    let has_pods = |prefixes: &[&str]| {
+        let mut owners = Vec::from_iter(live.names("pods").iter().map(|name| name[..3].to_owned()));
+        owners.sort();
+        owners.dedup();
+        if owners == prefixes { Ok(()) } else { Err(format!("{owners:?}")) }
+    };
+    eventually("each has a Pod", || has_pods(&["all", "old", "one"]));
+
+    let client = Client::connect(live.cluster.config()).unwrap();
+    let jobs = client.api::<k8s_openapi::api::batch::v1::Job>();
+    let controllers = client.api::<k8s_openapi::api::core::v1::ReplicationController>();
+    _ = jobs.delete(&Key::new("default", "one"), DeleteOptions::default()).unwrap();
+    _ = controllers.delete(&Key::new("default", "old"), DeleteOptions::default()).unwrap();
+    jobs.delete_collection("default", &ListOptions::default(), DeleteOptions::default()).unwrap();
+    eventually("the Pods are gone", || has_pods(&[]));
+}

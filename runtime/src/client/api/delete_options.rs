@@ -1,15 +1,14 @@
 //! [`DeleteOptions`]: preconditions, propagation policy and grace period of a delete.
 //!
 //! ```text
-//! here                              on the wire                     the server's default
+//! here                              on the wire                     the default
 //! preconditions.uid                 preconditions.uid               any incarnation
 //! preconditions.resource_version    preconditions.resourceVersion   any version
-//! propagation_policy                propagationPolicy               Background; Orphan for Jobs, ReplicationControllers
+//! propagation_policy                propagationPolicy               Background
 //! grace_period                      gracePeriodSeconds              what the Pod says, else 30 s
 //! ```
-//!
-//! Default options send no body.
 
+use informer_core::Resource;
 use serde_json::{Map, Value};
 use std::fmt;
 use std::time::Duration;
@@ -31,10 +30,9 @@ pub struct Preconditions {
 
 /// What happens to the dependents of a deleted object, which name it in their `ownerReferences`.
 ///
-/// The server's default is `Background`, except for Jobs (`batch/v1`) and ReplicationControllers, where it is
-/// [`Orphan`](Self::Orphan) and their Pods keep running. An object that already has a policy's finalizer keeps that
-/// policy if a later delete names none. For a Pod that is already stopping, a new policy only applies together with a
-/// shorter grace period.
+/// The default is `Background`, as in kubectl. An object that already has a policy's finalizer keeps that policy if a
+/// later delete names none, unless it is a Job or a ReplicationController. For a Pod that is already stopping, a new
+/// policy only applies together with a shorter grace period.
 ///
 /// The contents of a namespace and the objects of a CustomResourceDefinition are deleted under any policy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -65,7 +63,7 @@ impl fmt::Display for PropagationPolicy {
     }
 }
 
-/// Options for a delete. The default has no preconditions and uses the server's defaults.
+/// Options for a delete. The default has no preconditions, and deletes the object's dependents in the background.
 ///
 /// A delete also accepts [`Preconditions`] or a [`PropagationPolicy`] directly.
 ///
@@ -88,7 +86,7 @@ impl fmt::Display for PropagationPolicy {
 pub struct DeleteOptions {
     /// Conditions that the object must meet.
     pub preconditions: Preconditions,
-    /// What happens to its dependents; `None` for the server's default.
+    /// What happens to its dependents; `None` for the [default](PropagationPolicy).
     pub propagation_policy: Option<PropagationPolicy>,
     /// How long a Pod may take to stop, in whole seconds, at most about 292 years; `None` leaves that to the Pod
     /// (`terminationGracePeriodSeconds`). See [`with_grace_period`](Self::with_grace_period) before it is set to zero.
@@ -128,6 +126,14 @@ impl DeleteOptions {
     pub fn with_grace_period(mut self, period: Duration) -> Self {
         self.grace_period = Some(period);
         self
+    }
+
+    /// Names the default policy for the two kinds whose Pods the server would leave running.
+    pub(super) fn for_resource(&self, resource: &Resource) -> Self {
+        let orphans =
+            matches!((&*resource.group, &*resource.plural), ("batch", "jobs") | ("", "replicationcontrollers"));
+        let propagation_policy = self.propagation_policy.or(orphans.then_some(PropagationPolicy::Background));
+        DeleteOptions { propagation_policy, ..self.clone() }
     }
 
     /// Builds the request body, or `None` if no option is set. The error describes an invalid option.

@@ -294,7 +294,8 @@ impl<R> Execution<R> {
             error.causes = None;
         }
         let at_once = (response.head.retry_after.as_deref() == Some("0")).then_some(Duration::ZERO);
-        let retryable = (code == 429 || code >= 500) && self.retries < MAX_RETRIES;
+        let could_duplicate = may_be_applied(&error.status) && self.call.request.could_take_effect_twice();
+        let retryable = (code == 429 || code >= 500) && !could_duplicate && self.retries < MAX_RETRIES;
         let left = self.deadline.saturating_duration_since(now);
         self.retry_delay = error.status.retry_after.or(at_once).filter(|delay| retryable && *delay < left);
         if self.retry_delay.is_none() {

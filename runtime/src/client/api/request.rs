@@ -114,6 +114,20 @@ impl ApiRequest {
         self.verb.method() != "GET"
     }
 
+    /// True if sending it twice could create two objects, or add or remove two items of a list.
+    pub(super) fn could_take_effect_twice(&self) -> bool {
+        if self.dry_run || self.body.is_empty() {
+            return false;
+        }
+        if self.verb != Verb::Create {
+            return self.content_type == PatchType::Json.content_type();
+        }
+        // A raw request may have another format.
+        let Some(object) = Fields::parse(&self.body) else { return true };
+        let metadata = object.get("metadata").and_then(|json| Fields::parse(json.as_bytes())).unwrap_or_default();
+        metadata.get("name").is_none() && metadata.get("generateName").is_some()
+    }
+
     pub(super) fn is_collection_delete(&self) -> bool {
         self.verb == Verb::Delete && self.name.is_empty() && !self.resource.plural.is_empty()
     }
@@ -223,7 +237,7 @@ impl ApiRequest {
 
     pub(super) fn with_delete_options(mut self, options: &DeleteOptions, dry_run: bool) -> Result<Self, Error> {
         self.dry_run = dry_run;
-        match options.body(dry_run).map_err(|why| self.invalid(why))? {
+        match options.for_resource(&self.resource).body(dry_run).map_err(|why| self.invalid(why))? {
             Some(body) => self.with_json(&body),
             None => Ok(self),
         }

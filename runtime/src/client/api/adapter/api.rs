@@ -32,6 +32,9 @@ macro_rules! __api_type {
         /// A 401 is retried once with refreshed credentials. A 429 or 5xx with `Retry-After` is retried after that delay,
         /// up to 10 times and within the [timeout](Client::timeout). So is a read whose connection is reset or closed.
         ///
+        /// A create with `generateName` and a JSON patch could take effect twice, so they are not retried after a 5xx that
+        /// leaves their outcome unknown.
+        ///
         /// After a retried 5xx, a conflict can be the result of your own first attempt. If a `Retry-After` does not fit in the
         /// timeout, the call fails at once, and [`Error::retry_after`] has the delay.
         ///
@@ -267,9 +270,8 @@ macro_rules! __api_type {
 
             /// Deletes an object. With finalizers or a grace period it still exists on return: see [`Deletion`].
             ///
-            /// Its dependents are garbage collected later. **The Pods of a Job or ReplicationController are not**, because
-            /// the default for these two is [`PropagationPolicy::Orphan`]. Pass [`PropagationPolicy::Background`] to delete
-            /// the Pods too, or [`PropagationPolicy::Foreground`] to delete them first.
+            /// Its dependents, such as the Pods of a Job, are garbage collected later. Pass
+            /// [`PropagationPolicy::Foreground`] to delete them first, or [`PropagationPolicy::Orphan`] to keep them.
             ///
             /// # Errors
             ///

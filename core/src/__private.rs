@@ -163,3 +163,9 @@ pub mod rollout {
 pub mod status {
     pub use crate::operator::status::{StatusReport, StatusUpdate, complete_definition, status_manager};
 }
+
+/// Updates from a type that lacks some fields.
+pub mod update {
+    pub use crate::decode::update::{complete_update, subresource_to_read};
+    pub use crate::object::update_body::is_sent_as_written;
+}

@@ -25,7 +25,7 @@ pub struct WidgetSpec {
 
 impl_object!(Widget, Resource::namespaced("example.com", "v1", "widgets", "Widget"));
 
-/// The child, with the fields that matter here. Do not pass such a type to `update`, which would erase the others.
+/// The child, with the fields that matter here.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ConfigMap {
     /// Metadata.

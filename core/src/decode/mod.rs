@@ -17,6 +17,7 @@ mod nulls;
 pub(crate) mod parent;
 pub(crate) mod projection;
 mod salvage;
+pub(crate) mod update;
 
 pub use crate::guard::{Guard, NoGuard};
 pub use crate::store::{BadItem, Indexers};

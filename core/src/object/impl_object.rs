@@ -4,7 +4,7 @@
 ///
 /// The field's type is [`Metadata`](crate::object::Metadata), unless a third argument names another. A type that derives
 /// `kube::CustomResource` needs only the feature `kube`. For some of the fields of another type, use
-/// [`projection!`](crate::projection), which reads protobuf and guards against writes that erase the other fields.
+/// [`projection!`](crate::projection), which reads protobuf.
 ///
 /// ```
 /// # mod informer_tokio { pub use informer_core::{object::Metadata, Object, Resource, impl_object}; }

@@ -77,8 +77,7 @@ impl OwnerRef<'_> {
 
 /// The commonly read fields of `metadata`. Other fields are ignored, which saves memory.
 ///
-/// **An update with this type erases `generateName`.** Use [`Metadata`](super::Metadata), which has the same fields and
-/// keeps all others, in types that you pass to `update`. Patches and status updates are safe with either.
+/// [`Metadata`](super::Metadata) has the same fields, and keeps all others too.
 ///
 /// ```
 /// use informer_core::object::{LossyObjectMeta, StringMap};

@@ -50,6 +50,7 @@ pub(crate) mod protobuf;
 mod resource;
 mod string_map;
 mod tail;
+pub(crate) mod update_body;
 
 pub use condition::{Condition, StatusCondition};
 pub(crate) use content_hash::ContentHash;

@@ -97,7 +97,7 @@ pub mod objects {
     pub use informer_core::object::{
         AsObject, DecodeError, Foreign, ForeignProtobuf, Identity, KeyError, KeyRef, LossyObjectMeta, ManagedFields,
         OwnerError, OwnerRef, OwnerReference, OwnersMut, ParseResourceError, StatusCondition, StringMap, Uid, UidRef,
-        Version, VersionRef, controller_reference, set_controller_reference, set_owner_reference,
+        UpdateBody, Version, VersionRef, controller_reference, set_controller_reference, set_owner_reference,
     };
     pub use informer_core::wire::parse_quantity;
 }

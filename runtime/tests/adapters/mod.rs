@@ -38,6 +38,7 @@ mod streams;
 pub(crate) mod support;
 mod tls;
 mod types;
+mod updates;
 mod watches;
 mod work_queue;
 

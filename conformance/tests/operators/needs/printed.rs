@@ -120,7 +120,7 @@ fn stated_and_waived_verbs_change_the_roles_of_their_namespaces() {
             assert!(role.contains(rule), "{role}");
         }
     }
-    assert!(roles[2].contains("resourceNames: [state], resources: [configmaps], verbs: [update]"), "{text}");
+    assert!(roles[2].contains("resourceNames: [state], resources: [configmaps], verbs: [get, update]"), "{text}");
     assert!(
         roles[3].ends_with("rules:\n- {apiGroups: [\"\"], resources: [configmaps], verbs: [get, list, watch]}\n"),
         "{text}"

@@ -513,3 +513,87 @@ fn read_is_retried_after_a_reset_or_eof_at_any_point() {
         assert_eq!(server.join().unwrap(), [true; 4]);
     }
 }
+
+#[test]
+#[ignore = "needs a real API server"]
+fn raw_value_is_applied_as_written() {
+    let cluster = cluster();
+    let (client, _, key) = setup(&cluster, "raw-value");
+    let maps = client.api::<ConfigMap>();
+    for data in
+        ["{\"v\": \"a\u{85}b\u{2028}c\u{7f}\"}", r#"{"v": "\ud83d\ude00"}"#, r#"{"v": "a\/b"}"#, "{\"v\"\n:\t\"a\"}"]
+    {
+        let raw = serde_json::value::RawValue::from_string(format!(r#"{{"data": {data}}}"#)).unwrap();
+        let stored = wait(maps.apply(&key, &raw)).unwrap();
+        assert_eq!(json!(stored.data), serde_json::from_str::<Value>(data).unwrap());
+    }
+}
+
+#[test]
+#[ignore = "needs a real API server"]
+fn update_from_a_partial_type_erases_nothing() {
+    let cluster = cluster();
+    let (client, _, key) = setup(&cluster, "partial");
+    let whole = client.api::<Deployment>();
+    let spec = json!({"minReadySeconds": 5, "selector": {"matchLabels": {"app": "a"}}, "template": pod("one")});
+    wait(whole.apply(&key, &json!({"metadata": {"labels": {"a": "b"}}, "spec": spec}))).unwrap();
+    let before =
+        wait(whole.merge_patch_status(&key, &json!({"status": {"replicas": 1, "collisionCount": 3}}))).unwrap();
+    let api = client.api::<PartialDeployment>();
+
+    let mut partial = wait(api.get(&key)).unwrap();
+    assert_eq!(json!(wait(whole.update(&key, &partial)).unwrap()), json!(before), "not even the version changes");
+
+    partial.metadata.labels = Default::default();
+    partial.spec.min_ready_seconds = None;
+    partial.spec.template.spec.containers.push(PartialContainer { name: "two".into(), image: "i".into() });
+    partial.status.replicas = 9;
+    let preview = wait(whole.dry_run().update(&key, &partial)).unwrap();
+    let stale = partial;
+    let mut partial = wait(api.update(&key, &stale)).unwrap();
+    let after = json!(wait(whole.get(&key)).unwrap());
+    let mut expected = json!(before.spec);
+    expected.as_object_mut().unwrap().remove("minReadySeconds");
+    let containers = expected["template"]["spec"]["containers"].as_array_mut().unwrap();
+    containers.push(containers[0].clone());
+    containers[1]["name"] = "two".into();
+    assert_eq!((&after["spec"], &json!(preview.spec)), (&expected, &expected));
+    assert_eq!((&after["metadata"]["labels"], &after["status"]), (&Value::Null, &json!(before.status)));
+    assert!(wait(api.update(&key, &stale)).unwrap_err().is_conflict());
+
+    partial.status.replicas = 2;
+    let status = wait(whole.update_status(&key, &partial)).unwrap().status;
+    assert_eq!(json!(status), json!({"replicas": 2, "collisionCount": 3}));
+
+    let mut scale: PartialScale = wait(api.get_subresource(&key, "scale")).unwrap();
+    scale.spec.insert("replicas".into(), 4);
+    let scaled: Value = wait(api.update_subresource(&key, "scale", &scale)).unwrap();
+    assert_eq!(scaled["spec"]["replicas"], 4);
+
+    let mut partial = wait(api.get(&key)).unwrap();
+    partial.spec.template.spec.containers[0].image = "other".into();
+    let error = wait(api.update(&key, &partial)).unwrap_err();
+    assert!(error.is_not_sent() && error.to_string().contains("lacks spec.template.spec.containers[0]."), "{error}");
+    assert!(
+        wait(api.update(&key, &PartialDeployment { metadata: stale.metadata, ..partial })).unwrap_err().is_conflict()
+    );
+}
+
+#[test]
+#[ignore = "needs a real API server"]
+fn update_from_a_complete_type_is_not_refused_for_the_defaults_of_the_server() {
+    let cluster = cluster();
+    let (client, namespace, key) = setup(&cluster, "complete");
+    define_routes(&cluster);
+    let api = client.api::<Route>();
+    let spec = json!({"note": "n", "rules": [{"host": "a"}, {"host": "b", "weight": 5}]});
+    let mut route = wait(api.create(&namespace, &json!({"metadata": {"name": "a"}, "spec": spec}))).unwrap();
+    route.spec.note = None;
+    route.spec.rules.reverse();
+    route.spec.rules[0].weight = None;
+    route.spec.rules[1].host = "c".into();
+    wait(api.update(&key, &route)).unwrap();
+    let stored = json!(wait(client.api_of::<DynamicObject>(Route::resource()).get(&key)).unwrap());
+    let rules = ["b", "c"].map(|host| json!({"host": host, "weight": 1, "optional": false}));
+    assert_eq!(stored["spec"], json!({"rules": rules}));
+}

@@ -72,8 +72,8 @@ use inspect::Inspector;
 ///
 /// # Writes
 ///
-/// Writing a projection back would erase the fields that it lacks. The client therefore refuses it as the body of an update,
-/// an apply or a patch, and refuses updates through its `Api`. Pass the changed fields to `merge_patch` as JSON.
+/// An update keeps the fields that the projection lacks. An apply or a patch could erase them, so the client refuses a
+/// projection as their body. It also refuses JSON in an update through its `Api`. Pass changed fields to `merge_patch` as JSON.
 /// **That replaces each list that it names.** To change one item, such as a container, use `strategic_merge_patch` on a
 /// built-in kind, or `json_patch`.
 ///

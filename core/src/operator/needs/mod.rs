@@ -87,6 +87,11 @@ impl Needs {
         self.mistakes.extend(need.mistake());
         let reason = Reason { severity: Severity::NotReady, declaration: declaration.into() };
         self.add_need(need, namespaces, &reason);
+        if let Some(read) = need.read_before_update() {
+            // An update with plain JSON or a type of k8s-openapi does without it.
+            let declaration = format!("{declaration}, and an update may read the object first");
+            self.add_need(&read, namespaces, &Reason { severity: Severity::Warning, declaration });
+        }
     }
 
     /// Leaves the verbs of `need` out of the checks and the roles.

@@ -1,6 +1,7 @@
 //! [`Need`]: verbs that an operator states for its direct calls, or waives.
 
 use super::{Access, Permission};
+use crate::decode::update::subresource_to_read;
 use crate::object::{Object, Resource};
 use crate::selector::is_subdomain;
 use alloc::format;
@@ -30,7 +31,8 @@ pub(super) const VERBS: [&str; 15] = [
 /// RBAC verbs on one resource, for `Operator::need` and `Operator::waive`.
 ///
 /// A need applies in the operator's namespaces, and a waiver everywhere, unless it names a place. An unknown verb or an invalid
-/// name is an error when the operator starts, or prints its manifests.
+/// name is an error when the operator starts, or prints its manifests. A need of `update` implies `get`, because
+/// an update may read the object first.
 ///
 /// ```
 /// # mod informer_tokio { pub use informer_core::{Resource, operator::Need}; }
@@ -115,6 +117,14 @@ impl Need {
             return None;
         };
         Some(format!("invalid need of {}: {cause}", self.resource))
+    }
+
+    /// The read that precedes an update with a struct of the program's own, if this need has that verb.
+    pub(super) fn read_before_update(&self) -> Option<Need> {
+        // Only authorization knows the subresource `finalizers`, so no request updates it.
+        let updates = self.verbs.iter().any(|verb| verb == "update") && self.subresource != "finalizers";
+        let subresource = subresource_to_read(&self.subresource).into();
+        updates.then(|| Need { verbs: vec!["get".into()], subresource, ..self.clone() })
     }
 
     /// One permission for each verb and namespace. `unstated` has the namespaces of a need that names no place.

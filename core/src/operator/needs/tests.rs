@@ -322,3 +322,16 @@ fn refused_verb_is_a_suspect_if_it_is_required_or_a_parent_needs_it() {
     assert_eq!(elsewhere(Severity::Warning, "", Some("")).as_deref(), Some(""));
     assert_eq!(elsewhere(Severity::Warning, "", Some("a")).as_deref(), Some("worked child parent"));
 }
+
+#[test]
+fn stated_update_implies_the_read_that_precedes_it() {
+    for (subresource, read) in
+        [("", Some("pods")), ("status", Some("pods")), ("scale", Some("pods/scale")), ("finalizers", None)]
+    {
+        let mut needs = Needs::new("ops");
+        needs.add_stated(&Need::new(PODS, &["update"]).subresource(subresource), &["shop".into()], "it is stated");
+        let reads = needs.permissions().filter(|(it, _)| it.access.verb == "get");
+        let reads = Vec::from_iter(reads.map(|(it, reason)| (it.clone(), reason.severity)));
+        assert_eq!(reads, Vec::from_iter(read.map(|read| (permission("shop", read, "", "get"), Severity::Warning))));
+    }
+}

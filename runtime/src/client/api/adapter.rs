@@ -50,7 +50,9 @@ pub mod __private {
     pub use crate::api::finalizer::{FinalizerEdit, Stored};
     pub use crate::api::pager::Pager;
     pub use crate::api::projection::remember as remember_projection;
+    pub use crate::api::update::BodyType;
     pub use informer_core::controller::ReconcileError;
+    pub use informer_core::object::UpdateBody;
 }
 
 /// Defines `Api`, `EventRecorder` and the shared methods of `Client`.

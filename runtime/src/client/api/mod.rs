@@ -36,6 +36,7 @@ mod scope;
 pub(crate) mod server_wait;
 mod settings;
 pub(crate) mod tracked_write;
+mod update;
 mod verbs;
 
 pub use crate::error::ApiError;

@@ -27,17 +27,18 @@ fn is_or_wraps(body: &str, inner: &str) -> bool {
 }
 
 impl ApiRequest {
-    /// Refuses to change an object with a body whose type is a projection. Even a patch replaces whole lists, and an apply
+    /// Refuses a patch or a raw update with a body whose type is a projection. A patch replaces whole lists, and an apply
     /// removes what its manager has applied before.
     pub(super) fn check_body_type(&self, body: &str) -> Result<(), Error> {
-        if !matches!(self.verb, Verb::Update | Verb::Patch) {
+        let is_raw_update = self.verb == Verb::Update && self.resource.plural.is_empty();
+        if self.verb != Verb::Patch && !is_raw_update {
             return Ok(());
         }
         let names = NAMES.lock().unwrap_or_else(PoisonError::into_inner);
         names.iter().find(|name| is_or_wraps(body, name)).map_or(Ok(()), |name| Err(self.erases_fields(name)))
     }
 
-    /// Refuses an update through the `Api` of a projection with any body, because JSON may have been made from one.
+    /// Refuses to send a body as written through the `Api` of a projection, because it may have been made from one.
     pub(super) fn check_api_type(&self, projection: Option<Projection>) -> Result<(), Error> {
         match projection {
             // A Scale is a kind of its own.

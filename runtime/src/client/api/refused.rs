@@ -198,7 +198,8 @@ mod tests {
 
     #[test]
     fn missing_status_subresource_is_named_in_the_error() {
-        let update = ApiRequest::update_status(&CONFIG_MAPS, &Key::new("web", "a"), &json!({})).unwrap();
+        let update =
+            crate::api::tests::update(&CONFIG_MAPS, &Key::new("web", "a"), Some("status"), &json!({})).unwrap();
         let error = ApiError::from_response(&update, 404, b"404 page not found").to_string();
         assert!(error.ends_with("; not every resource has the subresource \"status\""), "{error}");
     }

@@ -54,24 +54,6 @@ impl ApiRequest {
         Self::collection(Verb::Create, resource, namespace)?.with_object(object)
     }
 
-    /// Replaces an object, which must carry the `resourceVersion` that it replaces.
-    ///
-    /// # Errors
-    ///
-    /// If the object cannot be serialized, or the key is invalid for the resource.
-    pub fn update<B: Serialize + ?Sized>(resource: &Resource, key: &Key, object: &B) -> Result<Self, Error> {
-        Self::object(Verb::Update, resource, key.borrowed(), None)?.with_object(object)
-    }
-
-    /// Replaces the status of an object.
-    ///
-    /// # Errors
-    ///
-    /// If the object cannot be serialized, or the key is invalid for the resource.
-    pub fn update_status<B: Serialize + ?Sized>(resource: &Resource, key: &Key, object: &B) -> Result<Self, Error> {
-        Self::object(Verb::Update, resource, key.borrowed(), Some("status"))?.with_object(object)
-    }
-
     /// Applies a JSON merge patch (RFC 7386).
     ///
     /// # Errors

@@ -6,6 +6,16 @@ use std::time::Duration;
 
 const CONFIG_MAPS: Resource = Resource::namespaced("", "v1", "configmaps", "ConfigMap");
 
+pub(super) fn update(
+    resource: &Resource,
+    key: &Key,
+    subresource: Option<&str>,
+    object: &(impl informer_core::object::UpdateBody + ?Sized),
+) -> Result<ApiRequest, crate::Error> {
+    let verbs = verbs::Verbs::new(resource.clone(), "");
+    Ok(verbs.update::<informer_core::DynamicObject>(key.borrowed(), subresource, object)?.request)
+}
+
 #[test]
 fn a_create_carries_its_kind_and_a_patch_does_not() {
     let made = ApiRequest::create(&CONFIG_MAPS, "web", &json!({"metadata": {"name": "a"}})).unwrap();
@@ -28,7 +38,7 @@ fn object_of_unknown_kind_is_not_sent_and_the_error_suggests_a_fix() {
             && refused.contains("Resource::dynamic"),
         "{refused}"
     );
-    assert!(ApiRequest::update(&unknown, &Key::new("web", "a"), &object).is_err());
+    assert!(update(&unknown, &Key::new("web", "a"), None, &object).is_err());
     let mut known = unknown.clone();
     known.kind = "Widget".into();
     let with_kind = json!({"kind": "Widget", "metadata": {"name": "a"}});
@@ -112,8 +122,8 @@ fn request_with_the_wrong_scope_is_not_sent() {
         [
             ApiRequest::get(resource, &key),
             ApiRequest::create(resource, namespace, &object),
-            ApiRequest::update(resource, &key, &object),
-            ApiRequest::update_status(resource, &key, &object),
+            update(resource, &key, None, &object),
+            update(resource, &key, Some("status"), &object),
             ApiRequest::merge_patch(resource, &key, &object),
             ApiRequest::merge_patch_status(resource, &key, &object),
             ApiRequest::delete(resource, &key, DeleteOptions::default()),
@@ -150,9 +160,11 @@ fn name_cannot_escape_its_path_segment() {
 
 #[test]
 fn numbers_are_encoded_as_the_server_writes_them() {
-    let object =
-        std::collections::BTreeMap::from([("spec", (0.1_f32, 0.942_000_000_000_000_1, 3.0, 1e10_f32, i64::MAX))]);
-    let body = ApiRequest::update(&CONFIG_MAPS, &Key::new("web", "a"), &object).unwrap().body;
+    let object = std::collections::BTreeMap::from([(
+        "spec".to_owned(),
+        (0.1_f32, 0.942_000_000_000_000_1, 3.0, 1e10_f32, i64::MAX),
+    )]);
+    let body = update(&CONFIG_MAPS, &Key::new("web", "a"), None, &object).unwrap().body;
     let spec = r#""spec":[0.1,0.9420000000000001,3,10000000000,9223372036854775807]"#;
     assert_eq!(String::from_utf8(body).unwrap(), format!(r#"{{"apiVersion":"v1","kind":"ConfigMap",{spec}}}"#));
 }
@@ -205,7 +217,7 @@ fn metadata_only_update_is_refused_whatever_kind_the_body_states() {
     }
 
     /// Named like kube's type.
-    #[derive(serde::Serialize)]
+    #[derive(serde::Deserialize, serde::Serialize)]
     struct PartialObjectMeta<K>(K);
 
     let verbs = verbs::Verbs::new(CONFIG_MAPS, "");
@@ -216,7 +228,7 @@ fn metadata_only_update_is_refused_whatever_kind_the_body_states() {
         for error in [
             verbs.update::<Labels>(key.borrowed(), subresource, &cached).unwrap_err(),
             verbs.update::<Labels>(key.borrowed(), subresource, &bare).unwrap_err(),
-            verbs.update::<DynamicObject>(key.borrowed(), subresource, &PartialObjectMeta(&bare)).unwrap_err(),
+            verbs.update::<DynamicObject>(key.borrowed(), subresource, &PartialObjectMeta(bare.clone())).unwrap_err(),
         ] {
             assert!(error.is_not_sent() && error.to_string().ends_with("use merge_patch"), "{error}");
         }

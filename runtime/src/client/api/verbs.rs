@@ -7,8 +7,9 @@ use super::operation::Operation;
 use super::options::{FieldValidation, PatchType};
 use super::request::ApiRequest;
 use super::scale::Scale;
+use super::update::BodyType;
 use crate::error::Error;
-use informer_core::object::Meta;
+use informer_core::object::{Meta, UpdateBody};
 use informer_core::wire::Verb;
 use informer_core::{KeyRef, Obj, Object, Resource};
 use serde::Serialize;
@@ -70,14 +71,17 @@ impl Verbs {
         Ok(self.write(ApiRequest::object(Verb::Create, &self.resource, key, Some(subresource))?.with_json(body)?))
     }
 
+    /// The update as written. `BodyType` adds the fields that the type of `object` lacks.
     pub fn update<T: Object>(
         &self,
         key: KeyRef<'_>,
         subresource: Option<&str>,
-        object: &(impl Serialize + ?Sized),
+        object: &(impl UpdateBody + ?Sized),
     ) -> Built<T> {
         let request = ApiRequest::object(Verb::Update, &self.resource, key, subresource)?.with_object(object)?;
-        request.check_api_type(T::PROJECTION)?;
+        if BodyType::of(object).is_none() {
+            request.check_api_type(T::PROJECTION)?;
+        }
         Ok(self.write(request.check_update::<T>(object)?))
     }
 

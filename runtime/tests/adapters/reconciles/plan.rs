@@ -394,3 +394,33 @@ fn plan_fails_if_a_cache_does_not_sync() {
         assert!(matches!(result, Err(ManagerError::NotSynced(_))), "{result:?}");
     });
 }
+
+#[test]
+fn plan_of_updates_from_a_partial_type_shows_only_the_edited_fields() {
+    #[derive(serde::Deserialize, serde::Serialize)]
+    struct Labelled {
+        metadata: informer_core::LossyObjectMeta,
+    }
+    informer_core::impl_object!(Labelled, ConfigMap::resource(), informer_core::LossyObjectMeta);
+
+    with_cluster(|cluster| {
+        cluster.install("1", &["a"]);
+        let writes = cluster.writes();
+        let manager = cluster.new_manager(ManagerOptions::new());
+        Controller::new(manager.factory().informer::<Widget>()).supports_plan().start(|key, cx| {
+            reconcile!({
+                let maps = cx.client().api::<Labelled>();
+                let mut map = wait!(maps.get(&key))?;
+                // The second update has the version that the first dry run has returned.
+                for finalizer in ["example.com/a", "example.com/b"] {
+                    map.metadata.finalizers.push(finalizer.into());
+                    map = wait!(maps.update(&key, &map))?;
+                }
+                Ok(Outcome::done())
+            })
+        });
+        let plan = plan(manager).to_string();
+        assert!(plan.contains("change ConfigMap a: metadata.finalizers\n") && !plan.contains(" data"), "{plan}");
+        assert_eq!(cluster.writes(), writes);
+    });
+}

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::sync::{Arc, mpsc};
 
-on_both_servers!(projection_is_read_but_never_written_back, projected_parent_keeps_its_other_fields);
+on_both_servers!(projection_is_read_and_never_erases_a_field, projected_parent_keeps_its_other_fields);
 
 #[derive(Debug, Deserialize, Serialize)]
 struct SecretType {
@@ -34,7 +34,7 @@ fn assert_refused<T: std::fmt::Debug>(result: Result<T, Error>, patch: &str) {
     assert!(message.contains(&format!("use {patch} ")), "{message}");
 }
 
-fn projection_is_read_but_never_written_back(cluster: Cluster) {
+fn projection_is_read_and_never_erases_a_field(cluster: Cluster) {
     cluster.apply(SECRET).unwrap();
     let key = Key::new("default", "a");
     let factory: Factory = cluster.factory().unwrap();
@@ -52,17 +52,17 @@ fn projection_is_read_but_never_written_back(cluster: Cluster) {
     assert_eq!(cached.r#type, "own");
 
     let whole = factory.client().api::<Secret>().field_manager("test");
-    assert_refused(whole.update(&key, &cached), "merge_patch");
-    assert_refused(whole.update_status(&key, &&*cached), "merge_patch_status");
+    assert_eq!(json!(whole.update(&key, &cached).unwrap())["data"]["k"], "dg==");
     assert_refused(whole.apply(&key, &cached), "merge_patch");
     assert_refused(whole.merge_patch(&key, &cached), "merge_patch");
     assert_refused(whole.patch_subresource::<Value>(&key, "resize", PatchType::Merge, &cached), "patch_subresource");
 
     let api = factory.client().api::<SecretType>();
-    let read = api.get(&key).unwrap();
+    let mut read = api.get(&key).unwrap();
+    read.metadata.finalizers.push("example.com/added".into());
     assert_eq!(api.list("default", &ListOptions::default()).unwrap().items[0].r#type, "own");
-    assert_refused(api.update(&key, &read), "merge_patch");
     assert_refused(api.update(&key, &json!(read)), "merge_patch");
+    assert_eq!(api.update(&key, &read).unwrap().metadata.finalizers, ["example.com/added"]);
 
     api.merge_patch(&key, &json!({"metadata": {"labels": {"app": "y"}}})).unwrap();
     let stored = json!(whole.update(&key, &whole.get(&key).unwrap()).unwrap());

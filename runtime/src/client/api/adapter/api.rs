@@ -27,7 +27,7 @@ macro_rules! __api_type {
         ///
         /// A key is a `&Key`, or `&object.key()` for a cached object. Create, update and apply add `apiVersion` and `kind`
         /// if the body lacks them. Writes return the object as the server stored it. A type that is declared with
-        /// `projection!` is refused as the body of an update, an apply or a patch.
+        /// `projection!` is refused as the body of an apply or a patch.
         ///
         /// A 401 is retried once with refreshed credentials. A 429 or 5xx with `Retry-After` is retried after that delay,
         /// up to 10 times and within the [timeout](Client::timeout). So is a read whose connection is reset or closed.
@@ -145,24 +145,30 @@ macro_rules! __api_type {
 
             /// Replaces an object, which must carry the `resourceVersion` that it replaces.
             ///
-            /// **A field that the type of `object` lacks is erased**, such as the `data` of a Secret. That includes
-            /// `generateName` if the type uses `LossyObjectMeta` instead of `Metadata`. Declare a partial type with
-            /// `projection!`, so that this call is refused, and write with [`merge_patch`](Self::merge_patch).
+            /// Plain JSON, a `DynamicObject` and the types of `k8s-openapi` are sent as written. With any other type, the
+            /// client first reads the object, which needs the RBAC verb `get`, and keeps the stored fields that the type
+            /// lacks. A field that the type has can still be removed. The [timeout](Client::timeout) applies to each request.
             ///
             /// # Errors
             ///
-            /// [`Error::is_conflict`] if the object has changed since that version. [`Error::is_not_sent`] if `object` is
-            /// [metadata-only](Object::is_metadata_only), or if it or `T` is declared with `projection!`.
+            /// [`Error::is_conflict`] if the object has changed since that version. [`Error::is_not_sent`] if the update
+            /// could erase a field:
+            ///
+            /// - It edits or moves a list item that has a field which the type lacks.
+            /// - `object` has no version, and its type lacks a stored field.
+            /// - The stored object does not fit the type.
+            /// - `object` is [metadata-only](Object::is_metadata_only).
+            /// - `T` is declared with `projection!`, and `object` would be sent as written.
             #[doc(alias = "replace")]
             pub $($async)? fn update(
                 &self,
                 key: &Key<impl AsRef<str>>,
-                object: &(impl Serialize + ?Sized),
+                object: &(impl UpdateBody + ?Sized),
             ) -> Result<T, Error> {
-                self.client.execute(self.verbs.update(key.borrowed(), None, object)?)$(.$await)?
+                self.replace(self.verbs.update(key.borrowed(), None, object)?, BodyType::of(object))$(.$await)?
             }
 
-            /// Replaces the status of an object. **A status field that the type of `object` lacks is erased.**
+            /// Replaces the status of an object. Like [`update`](Self::update), it keeps the fields that the type lacks.
             ///
             /// # Errors
             ///
@@ -172,9 +178,10 @@ macro_rules! __api_type {
             pub $($async)? fn update_status(
                 &self,
                 key: &Key<impl AsRef<str>>,
-                object: &(impl Serialize + ?Sized),
+                object: &(impl UpdateBody + ?Sized),
             ) -> Result<T, Error> {
-                self.client.execute(self.verbs.update(key.borrowed(), Some("status"), object)?)$(.$await)?
+                let operation = self.verbs.update(key.borrowed(), Some("status"), object)?;
+                self.replace(operation, BodyType::of(object))$(.$await)?
             }
 
             /// Creates or updates an object with server-side apply.
@@ -349,14 +356,17 @@ macro_rules! __api_type {
             }
 
             /// Replaces a subresource, such as the `approval` of a CertificateSigningRequest.
+            ///
+            /// Like [`update`](Self::update), it keeps the fields that the type of `body` lacks.
             #[doc(alias = "replace_subresource")]
             pub $($async)? fn update_subresource<R: DeserializeOwned>(
                 &self,
                 key: &Key<impl AsRef<str>>,
                 subresource: &str,
-                body: &(impl Serialize + ?Sized),
+                body: &(impl UpdateBody + ?Sized),
             ) -> Result<R, Error> {
-                self.client.execute(self.verbs.update::<T>(key.borrowed(), Some(subresource), body)?.json())$(.$await)?
+                let operation = self.verbs.update::<T>(key.borrowed(), Some(subresource), body)?.json();
+                self.replace(operation, BodyType::of(body))$(.$await)?
             }
 
             /// Patches a subresource, such as `status` or `resize`, in any patch format.
@@ -468,6 +478,14 @@ macro_rules! __api_type {
             #[doc(alias = "RemoveFinalizer")]
             pub $($async)? fn remove_finalizer(&self, object: &Obj<T>, name: &str) -> Result<(), Error> {
                 self.edit_finalizer(&mut FinalizerEdit::remove(&self.verbs, object, name))$(.$await)?
+            }
+
+            $($async)? fn replace<R>(&self, mut update: Operation<R>, body_type: Option<BodyType>) -> Result<R, Error> {
+                if let Some(body_type) = body_type {
+                    let stored = self.client.execute(BodyType::read(update.request())?)$(.$await)?;
+                    update = body_type.complete(update, stored)?;
+                }
+                self.client.execute(update)$(.$await)?
             }
 
             $($async)? fn edit_finalizer(&self, edit: &mut FinalizerEdit<'_, T>) -> Result<(), Error> {

@@ -1,0 +1,152 @@
+//! An update keeps the fields that the type of its body lacks.
+
+use super::adapter::{Api, DeleteOptions, LossyObjectMeta, Metadata};
+use super::mock_server::MockServer;
+use super::*;
+use serde::{Deserialize, Serialize};
+use serde_json::value::to_raw_value;
+use serde_json::{Value, json};
+
+/// Lacks `spec.owner`, the `protocol` of a port, `status.count` and `metadata.generateName`.
+#[derive(Clone, Debug, Deserialize, Serialize)]
+struct Partial {
+    metadata: LossyObjectMeta,
+    spec: Spec,
+    status: Status,
+}
+informer_core::impl_object!(Partial, Widget::resource(), LossyObjectMeta);
+
+#[derive(Clone, Debug, Deserialize, Serialize)]
+struct Spec {
+    size: u32,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    note: Option<String>,
+    ports: Vec<Port>,
+}
+
+#[derive(Clone, Debug, Deserialize, Serialize)]
+struct Port {
+    port: u16,
+}
+
+#[derive(Clone, Debug, Deserialize, Serialize)]
+struct Status {
+    phase: String,
+}
+
+/// Creates a Widget. Returns an API that sees all its fields, its key, and what a `Partial` reads of it.
+fn setup(client: &Client) -> (Api<DynamicObject>, Key, Partial) {
+    let whole = client.api_of::<DynamicObject>(Widget::resource());
+    let spec = json!({"size": 1, "note": "n", "owner": "ann", "ports": [{"port": 53, "protocol": "UDP"}]});
+    let created = block_on(whole.create("web", &json!({"metadata": {"generateName": "w-"}, "spec": spec}))).unwrap();
+    let key = Obj::of(created).unwrap().key().to_key();
+    block_on(whole.merge_patch_status(&key, &json!({"status": {"phase": "New", "count": 7}}))).unwrap();
+    let partial = block_on(client.api::<Partial>().get(&key)).unwrap();
+    (whole, key, partial)
+}
+
+#[test]
+fn update_keeps_the_fields_that_the_type_lacks_and_removes_those_that_it_has() {
+    on_single_thread(|| {
+        let served = serve();
+        let client = client(&served);
+        let (whole, key, mut partial) = setup(&client);
+        partial.spec.size = 2;
+        partial.spec.note = None;
+        partial.spec.ports.push(Port { port: 80 });
+        let expected = json!({"size": 2, "owner": "ann", "ports": [{"port": 53, "protocol": "UDP"}, {"port": 80}]});
+
+        // It is the type of the body that counts, whatever the type of the API.
+        let preview = block_on(whole.dry_run().update(&key, &Obj::of(partial.clone()).unwrap())).unwrap();
+        assert_eq!(json!(preview)["spec"], expected);
+        assert_eq!(json!(block_on(whole.get(&key)).unwrap())["spec"]["size"], 1);
+
+        block_on(client.api::<Partial>().update(&key, &partial)).unwrap();
+        let stored = json!(block_on(whole.get(&key)).unwrap());
+        assert_eq!(stored["spec"], expected);
+        assert_eq!(stored["metadata"]["generateName"], "w-");
+    });
+}
+
+#[test]
+fn update_of_the_status_keeps_the_fields_that_the_type_lacks() {
+    on_single_thread(|| {
+        let served = serve();
+        let client = client(&served);
+        let (whole, key, mut partial) = setup(&client);
+        partial.status.phase = "Ready".into();
+        // The server ignores the spec, so this edit of an incomplete item erases nothing.
+        partial.spec.ports[0].port = 54;
+        let mut partial = block_on(client.api::<Partial>().update_status(&key, &partial)).unwrap();
+        assert_eq!(json!(block_on(whole.get(&key)).unwrap())["status"], json!({"phase": "Ready", "count": 7}));
+
+        partial.status.phase = "Gone".into();
+        let stored: Value = block_on(whole.update_subresource(&key, "status", &partial)).unwrap();
+        assert_eq!(stored["status"], json!({"phase": "Gone", "count": 7}));
+    });
+}
+
+#[test]
+fn update_that_edits_an_incomplete_list_item_is_refused_unless_it_is_a_conflict() {
+    on_single_thread(|| {
+        let served = serve();
+        let client = client(&served);
+        let (whole, key, mut partial) = setup(&client);
+        let api = client.api::<Partial>();
+        partial.spec.ports[0].port = 54;
+        let error = block_on(api.update(&key, &partial)).unwrap_err();
+        assert!(error.is_not_sent() && error.to_string().contains("spec.ports[0].protocol"), "{error}");
+
+        block_on(whole.merge_patch(&key, &json!({"spec": {"owner": "bob"}}))).unwrap();
+        assert!(block_on(api.update(&key, &partial)).unwrap_err().is_conflict());
+        partial.spec.ports[0].port = 53;
+        assert!(block_on(api.update(&key, &partial)).unwrap_err().is_conflict());
+        assert_eq!(json!(block_on(whole.get(&key)).unwrap())["spec"]["ports"][0]["protocol"], "UDP");
+
+        _ = block_on(api.delete(&key, DeleteOptions::default())).unwrap();
+        assert!(block_on(api.update(&key, &partial)).unwrap_err().is_not_found());
+    });
+}
+
+#[test]
+fn update_with_plain_json_or_a_dynamic_object_is_one_request() {
+    on_single_thread(|| {
+        let object = json!({"apiVersion": "example.com/v1", "kind": "Widget", "metadata": {"name": "a", "uid": "u", "resourceVersion": "1"}});
+        let response = object.clone();
+        let server = MockServer::start(false, move |_| (200, response.clone()));
+        let api = client_of(&server.url).api::<Widget>();
+        let key = Key::new("web", "a");
+        let dynamic: DynamicObject = serde_json::from_value(object.clone()).unwrap();
+        block_on(api.update(&key, &object)).unwrap();
+        block_on(api.update(&key, object.as_object().unwrap())).unwrap();
+        block_on(api.update(&key, &*to_raw_value(&object).unwrap())).unwrap();
+        block_on(api.update(&key, &to_raw_value(&object).unwrap())).unwrap();
+        block_on(api.update(&key, &dynamic)).unwrap();
+        block_on(api.update(&key, &Obj::of(dynamic).unwrap())).unwrap();
+        let requests = server.requests();
+        assert_eq!(requests.len(), 6);
+        for request in requests {
+            assert!(request.head.starts_with("PUT "), "{}", request.head);
+            assert_eq!(serde_json::from_str::<Value>(&request.body).unwrap(), object);
+        }
+    });
+}
+
+#[test]
+fn update_is_not_sent_if_the_object_cannot_be_read() {
+    #[derive(Deserialize, Serialize)]
+    struct Bare {
+        metadata: Metadata,
+    }
+
+    on_single_thread(|| {
+        for code in [403, 500] {
+            let server = MockServer::start(false, move |_| (code, json!({"kind": "Status", "code": code})));
+            let api = client_of(&server.url).api::<Widget>();
+            let body = Bare { metadata: Metadata { resource_version: "1".into(), ..Metadata::default() } };
+            let error = block_on(api.update(&Key::new("web", "a"), &body)).unwrap_err();
+            assert_eq!((error.is_not_sent(), error.is_outcome_unknown()), (code == 500, false), "{error}");
+            assert!(server.requests().iter().all(|request| request.head.starts_with("GET ")));
+        }
+    });
+}

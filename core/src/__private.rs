@@ -111,6 +111,7 @@ pub mod decode {
 
 /// What error messages may say, and what error responses mean.
 pub mod errors {
+    pub use crate::escape::shorten;
     pub use crate::redact::{MessageOrigin, redact};
     pub use crate::wire::status::may_be_applied;
 }
@@ -151,6 +152,11 @@ pub mod needs {
 /// JSON numbers that do not depend on serde_json's features.
 pub mod number {
     pub use crate::object::number::{PlainValue, canonical, parse_value};
+}
+
+/// Paged lists.
+pub mod pages {
+    pub use crate::wire::page_chain::{MAX_PAGES, PageChain};
 }
 
 /// Parsers of the API's dates and quantities.
@@ -199,4 +205,10 @@ pub mod rollout {
 /// A parent's status.
 pub mod status {
     pub use crate::operator::status::{StatusReport, StatusUpdate, complete_definition, status_manager};
+}
+
+/// Updates from a type that lacks some fields.
+pub mod update {
+    pub use crate::decode::update::{complete_update, subresource_to_read};
+    pub use crate::object::update_body::is_sent_as_written;
 }

@@ -50,6 +50,7 @@ pub(crate) mod protobuf;
 mod resource;
 mod string_map;
 mod tail;
+pub(crate) mod update_body;
 
 pub use condition::{Condition, StatusCondition};
 pub(crate) use content_hash::ContentHash;
@@ -68,8 +69,9 @@ pub use owner::{OwnerError, OwnersMut, controller_reference, set_controller_refe
 pub use protobuf::Schema;
 pub use resource::{ParseResourceError, Resource};
 pub use string_map::StringMap;
+pub use update_body::UpdateBody;
 
-use crate::escape::Escaped;
+use crate::escape::{Escaped, shorten};
 use alloc::string::{String, ToString};
 use core::fmt;
 use core::ops::Deref;
@@ -208,7 +210,7 @@ impl DecodeError {
 
 impl fmt::Display for DecodeError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}", Escaped(&self.0))
+        write!(f, "{}", Escaped(shorten(&self.0)))
     }
 }
 

@@ -40,6 +40,7 @@ pub(crate) mod support;
 mod tls;
 mod types;
 mod unfinished;
+mod updates;
 mod watches;
 mod work_queue;
 

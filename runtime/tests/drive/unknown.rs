@@ -91,8 +91,7 @@ fn lookup_in_saved_state_is_never_gone_before_the_first_list() {
     TestDriver::take(&first).list(&["a"]);
 
     let second = factory();
-    let lister =
-        second.informer(spec().schema("pods").schema("s").preloaded(informer.saved().unwrap().with_schema("s"))).unwrap().lister();
+    let lister = second.informer(spec().schema("pods").preloaded(informer.saved().unwrap())).unwrap().lister();
     let both = || ["web/a", "web/b"].map(|key| look_up(&lister, key));
     let mut driver = TestDriver::take(&second);
     assert_eq!(both(), ["present", "the informer has not synced"]);

@@ -22,7 +22,7 @@ mod metadata_only;
 mod operation;
 mod options;
 mod outgoing;
-mod pager;
+pub(crate) mod pager;
 mod path;
 pub(crate) mod plan_log;
 mod planned_write;
@@ -36,6 +36,7 @@ mod scope;
 pub(crate) mod server_wait;
 mod settings;
 pub(crate) mod tracked_write;
+mod update;
 mod verbs;
 
 pub use crate::error::ApiError;

@@ -5,6 +5,7 @@ use super::delete_options::DeleteOptions;
 use super::options::PatchType;
 use super::path;
 use crate::error::Error;
+use informer_core::__private::errors::shorten;
 use informer_core::wire::Verb;
 use informer_core::{Key, KeyRef, Resource};
 use serde::Serialize;
@@ -53,24 +54,6 @@ impl ApiRequest {
         Self::collection(Verb::Create, resource, namespace)?.with_object(object)
     }
 
-    /// Replaces an object, which must carry the `resourceVersion` that it replaces.
-    ///
-    /// # Errors
-    ///
-    /// If the object cannot be serialized, or the key is invalid for the resource.
-    pub fn update<B: Serialize + ?Sized>(resource: &Resource, key: &Key, object: &B) -> Result<Self, Error> {
-        Self::object(Verb::Update, resource, key.borrowed(), None)?.with_object(object)
-    }
-
-    /// Replaces the status of an object.
-    ///
-    /// # Errors
-    ///
-    /// If the object cannot be serialized, or the key is invalid for the resource.
-    pub fn update_status<B: Serialize + ?Sized>(resource: &Resource, key: &Key, object: &B) -> Result<Self, Error> {
-        Self::object(Verb::Update, resource, key.borrowed(), Some("status"))?.with_object(object)
-    }
-
     /// Applies a JSON merge patch (RFC 7386).
     ///
     /// # Errors
@@ -101,7 +84,7 @@ impl ApiRequest {
 
     /// The method and target, as in `GET /api/v1/namespaces/web/pods/a`.
     pub fn describe(&self) -> String {
-        format!("{} {}", self.verb.method(), self.target)
+        format!("{} {}", self.verb.method(), shorten(&self.target))
     }
 
     /// True for a read, which can safely be sent again if its connection breaks before the response arrives.
@@ -111,6 +94,20 @@ impl ApiRequest {
 
     pub(super) fn is_write(&self) -> bool {
         self.verb.method() != "GET"
+    }
+
+    /// True if sending it twice could create two objects, or add or remove two items of a list.
+    pub(super) fn could_take_effect_twice(&self) -> bool {
+        if self.dry_run || self.body.is_empty() {
+            return false;
+        }
+        if self.verb != Verb::Create {
+            return self.content_type == PatchType::Json.content_type();
+        }
+        // A raw request may have another format.
+        let Some(object) = Fields::parse(&self.body) else { return true };
+        let metadata = object.get("metadata").and_then(|json| Fields::parse(json.as_bytes())).unwrap_or_default();
+        metadata.get("name").is_none() && metadata.get("generateName").is_some()
     }
 
     pub(super) fn is_collection_delete(&self) -> bool {
@@ -222,7 +219,7 @@ impl ApiRequest {
 
     pub(super) fn with_delete_options(mut self, options: &DeleteOptions, dry_run: bool) -> Result<Self, Error> {
         self.dry_run = dry_run;
-        match options.body(dry_run).map_err(|why| self.invalid(why))? {
+        match options.for_resource(&self.resource).body(dry_run).map_err(|why| self.invalid(why))? {
             Some(body) => self.with_json(&body),
             None => Ok(self),
         }
@@ -230,7 +227,7 @@ impl ApiRequest {
 
     /// The error for a request that is rejected before it is sent.
     pub(super) fn invalid(&self, why: impl fmt::Display) -> Error {
-        Error::not_sent(self.describe(), why, None)
+        Error::not_sent(self.describe(), shorten(&why.to_string()), None)
     }
 
     fn unserializable(&self, error: serde_json::Error) -> Error {

@@ -46,7 +46,6 @@ pub(crate) fn crd() -> CustomResourceDefinition {
 
 pub(crate) fn webhooks() -> Webhooks {
     Webhooks::new()
-        .guard_versions()
         .mutate(set_defaults)
         .validate(validate)
         .mutate_pods("example.com/inject", add_sidecar)
@@ -69,7 +68,7 @@ fn validate(queue: &Queue, review: &Review<Queue>) -> Result<(), BoxError> {
     Ok(())
 }
 
-/// It takes the whole `Pod`. With a smaller type, an edit of a list could lose or swap the fields that the type lacks.
+/// It takes the whole `Pod`. A smaller type would limit how it may edit a list.
 pub(crate) fn add_sidecar(pod: &mut Pod, _: &Review<Pod>) -> Result<(), BoxError> {
     let containers = &mut pod.spec.get_or_insert_default().containers;
     // A copy of a Pod has the sidecar already.

@@ -2,7 +2,7 @@
 
 use crate::conversion::{Definition, TypeName, catching_panics};
 use crate::convertible::Converted;
-use crate::merge::{Merged, merge};
+use crate::merge::{Merged, Risk, merge};
 use crate::review::{Context, Host, Review, User};
 use crate::server::{ADMISSION, on_new_thread, runtime};
 use crate::storage::with_defaults;
@@ -18,9 +18,6 @@ use tokio::time::Instant;
 
 /// The members of an object whose changes call no webhook.
 pub(crate) const UNCHECKED_MEMBERS: [&str; 4] = ["apiVersion", "kind", "metadata", "status"];
-
-/// How many fields a warning about a tie names. Two containers can differ in dozens.
-const MAX_NAMED_FIELDS: usize = 3;
 
 pub(crate) type Function = Arc<dyn Fn(&Call<'_>) -> Result<Option<Change>, BoxError> + Send + Sync>;
 type Read = Box<dyn Fn(&RawValue) -> Option<Value>>;
@@ -79,16 +76,17 @@ impl Webhooks {
     /// Runs the mutators and then the validators on `object`, for a test. `old` makes it an update.
     ///
     /// There is no cluster, so the CRD's defaults do not apply, the user's name is empty, and reads fail. Every
-    /// namespace counts as opted in. With `guard_versions`, an object that a converter refuses gets a warning;
-    /// a server refuses it if the CRD serves or stores that version.
+    /// namespace counts as opted in. An object that a converter refuses gets a warning; a server refuses it if the CRD
+    /// serves or stores that version. To find the fields that a conversion loses, use
+    /// [`check_round_trips`](Self::check_round_trips).
     ///
     /// # Errors
     ///
     /// The refusal. Also if no function has the object's kind.
     pub fn admit(&self, object: &Value, old: Option<&Value>) -> Result<Admitted, BoxError> {
         let name = TypeName::of(object);
-        if !self.admissions.iter().any(|admission| name.is_kind_of(&admission.resource)) {
-            return Err(format!("no validator or mutator has the kind {name}").into());
+        if !Stage::ALL.iter().any(|stage| self.handles(*stage, &name)) {
+            return Err(format!("no validator, mutator or converter has the kind {name}").into());
         }
         // A runtime cannot block the thread of an async test.
         on_new_thread(|| self.admit_here(&name, object, old))?
@@ -110,7 +108,7 @@ impl Webhooks {
         let raw_old = old.map(to_raw_value).transpose()?;
         let mut object = object.clone();
         for stage in Stage::ALL {
-            if self.functions(stage, name).next().is_some() && self.is_called(stage, &object, old) {
+            if self.handles(stage, name) && self.is_called(stage, &object, old) {
                 let subject = Subject { name, object: &to_raw_value(&object)?, old: raw_old.as_deref() };
                 object = parse_value(self.run(stage, &subject, &context)?.get())?;
             }
@@ -143,7 +141,7 @@ impl Webhooks {
         subject: &Subject<'a>,
         context: &Arc<Context>,
     ) -> Result<Cow<'a, RawValue>, BoxError> {
-        if self.functions(stage, subject.name).next().is_none() {
+        if !self.handles(stage, subject.name) {
             // During an upgrade, the rules and the replicas differ.
             context.warn(format!("this replica of the webhook has no function for {}", subject.name));
             return Ok(Cow::Borrowed(subject.object));
@@ -163,16 +161,16 @@ impl Webhooks {
                 continue;
             }
             let Some(change) = change.filter(|change| change.before.get() != change.after.get()) else { continue };
-            let mut merged = merge(&converted, &change.before, &change.after, &change.read)?;
-            warn_of_ties(&merged, "add it to the mutator's type", sent, context);
+            let merged = merge(&converted, &change.before, &change.after, &change.read)?;
+            let mut mutated = unless_at_risk(merged, "add it to the mutator's type", sent)?;
             if sent != typed {
-                let [unchanged, changed] =
-                    self.convert_back([&converted, &merged.object], &admission.resource, sent)?;
-                let read = |object: &RawValue| (change.read)(&self.convert_raw(object, sent, typed).ok()?);
-                merged = merge(&object, &unchanged, &changed, &read)?;
-                warn_of_ties(&merged, "make the converter keep it", sent, context);
+                let [unchanged, changed] = self.convert_back([&converted, &mutated], &admission.resource, sent)?;
+                let read =
+                    |object: &RawValue| (change.read)(&catching_panics(|| self.convert_raw(object, sent, typed)).ok()?);
+                mutated =
+                    unless_at_risk(merge(&object, &unchanged, &changed, &read)?, "make the converter keep it", sent)?;
             }
-            object = Cow::Owned(merged.object);
+            object = Cow::Owned(mutated);
         }
         if stage == Stage::Validate {
             self.check_convertible(subject, validated, context)?;
@@ -202,6 +200,10 @@ impl Webhooks {
         })
     }
 
+    fn handles(&self, stage: Stage, name: &TypeName) -> bool {
+        self.kinds(stage).iter().any(|kind| name.is_kind_of(kind))
+    }
+
     fn functions(&self, stage: Stage, name: &TypeName) -> impl Iterator<Item = &Admission> {
         self.admissions.iter().filter(move |admission| admission.stage == stage && name.is_kind_of(&admission.resource))
     }
@@ -225,9 +227,11 @@ impl Call<'_> {
     /// `None` if the function is skipped.
     pub(crate) fn object<T>(&self, decode: Decode<T>) -> Result<Option<T>, BoxError> {
         let Admission { stage, resource, .. } = self.admission;
-        match decode(self.object.get().as_bytes(), resource) {
+        let decode = |object: &RawValue| decode(object.get().as_bytes(), resource);
+        match decode(self.object) {
             Ok(object) => Ok(Some(object)),
-            Err(error) if *stage == Stage::Mutate => {
+            // The edit may be a step of a repair, or may remove a finalizer.
+            Err(error) if *stage == Stage::Mutate && self.old.is_some_and(|old| decode(old).is_err()) => {
                 self.context
                     .warn(format!("the mutator was skipped, because it cannot read this {}: {error}", resource.kind));
                 Ok(None)
@@ -242,20 +246,23 @@ impl Call<'_> {
     }
 }
 
-/// Also logs the warning, because a controller creates most Pods, and no user sees the responses that it gets.
-fn warn_of_ties(merged: &Merged, fix: &str, name: &TypeName, context: &Context) {
-    if merged.tied_fields.is_empty() {
-        return;
-    }
-    // The names come from the request, and could have a line break.
-    let named = merged.tied_fields.iter().take(MAX_NAMED_FIELDS).map(|field| field.escape_debug().to_string());
-    let mut fields = Vec::from_iter(named).join(", ");
-    if merged.tied_fields.len() > MAX_NAMED_FIELDS {
-        fields += &format!(" and {} more", merged.tied_fields.len() - MAX_NAMED_FIELDS);
-    }
-    let message = format!("a field may now be on the wrong list item of this {}; {fix}: {fields}", name.kind);
+/// Also logs the refusal, because a controller creates most Pods, and no user sees the responses that it gets.
+fn unless_at_risk(merged: Merged, fix: &str, name: &TypeName) -> Result<Box<RawValue>, BoxError> {
+    let kind = &name.kind;
+    let message = match merged.risk {
+        None => return Ok(merged.object),
+        Some(Risk::UnknownField(field)) => {
+            let cause = "it has moved, renamed or replaced an item with that field";
+            format!("the mutator could lose or misplace {field} of this {kind}, because {cause}; {fix}")
+        }
+        Some(Risk::HiddenNull(field)) => {
+            let cause = "its type drops it together with a null that the type rejects";
+            let fix = "use an Option for each field that can be null";
+            format!("the mutator could lose the null at {field} of this {kind}, because {cause}; {fix}")
+        }
+    };
     tracing::warn!("{message}");
-    context.warn(message);
+    Err(message.into())
 }
 
 /// An old object that does not convert or decode counts as none, so that it can be repaired.

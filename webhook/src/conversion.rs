@@ -1,11 +1,11 @@
 //! Converts an object between the versions of its CRD, through the version of the operator's type.
 
+use crate::size::parse_storable;
 use crate::{BoxError, Webhooks};
-use informer_core::__private::number::parse_value;
 use informer_core::{Key, Resource};
 use serde::Deserialize;
+use serde_json::Value;
 use serde_json::value::{RawValue, to_raw_value};
-use serde_json::{Map, Value};
 use std::borrow::Cow;
 use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -21,6 +21,8 @@ pub(crate) struct Converter {
     pub(crate) version: String,
     pub(crate) up: Edit,
     pub(crate) down: Edit,
+    /// The library has added it to a kind without converters, and the API server does not call it.
+    pub(crate) is_implicit: bool,
 }
 
 /// The group, version and kind of an object.
@@ -42,6 +44,8 @@ pub(crate) struct Version<'a> {
     pub(crate) schema: &'a Value,
     pub(crate) is_served: bool,
     pub(crate) is_storage: bool,
+    /// Where the subresource `scale` writes its count, as in `.spec.replicas`.
+    pub(crate) replicas_path: Option<&'a str>,
 }
 
 impl Webhooks {
@@ -89,7 +93,7 @@ impl Webhooks {
         if from == to {
             return Ok(Cow::Borrowed(object));
         }
-        let mut object = parse_value(object.get())?;
+        let mut object = parse_storable(object)?;
         self.convert_to(&mut object, &to.version)?;
         Ok(Cow::Owned(to_raw_value(&object)?))
     }
@@ -108,6 +112,7 @@ impl Webhooks {
                     version: version.name.into(),
                     up: Arc::new(|_| Ok(())),
                     down: Arc::new(|_| Ok(())),
+                    is_implicit: true,
                 }
             }));
         }
@@ -123,60 +128,6 @@ pub(crate) fn catching_panics<T>(convert: impl FnOnce() -> Result<T, BoxError>) 
 pub(crate) fn service_of(webhook: &Value) -> Option<Key> {
     let service = &webhook["clientConfig"]["service"];
     Some(Key::new(service["namespace"].as_str()?, service["name"].as_str()?))
-}
-
-/// Moves a member of an object to another place, for [`Webhooks::convert`]. It does nothing if the member is missing.
-///
-/// Both places are JSON pointers, which cannot go through a list. Missing parents are created, and those that become empty
-/// are removed, so that the opposite move restores the object.
-///
-/// ```
-/// use serde_json::json;
-///
-/// let mut queue = json!({"spec": {"subject": "orders"}});
-/// informer_webhook::move_field(&mut queue, "/spec/subject", "/spec/topic/name")?;
-/// assert_eq!(queue, json!({"spec": {"topic": {"name": "orders"}}}));
-/// # Ok::<(), informer_webhook::BoxError>(())
-/// ```
-///
-/// # Errors
-///
-/// If a pointer is invalid or goes through a list, or a parent of `to` is not an object.
-pub fn move_field(object: &mut Value, from: &str, to: &str) -> Result<(), BoxError> {
-    let destination = names(to)?;
-    let Some(value) = take(object, &names(from)?)? else { return Ok(()) };
-    let mut place = object;
-    for name in destination {
-        if place.is_null() {
-            *place = Map::new().into();
-        }
-        let members = place.as_object_mut().ok_or_else(|| format!("a parent of {to} is not an object"))?;
-        place = members.entry(name).or_insert(Value::Null);
-    }
-    *place = value;
-    Ok(())
-}
-
-fn names(pointer: &str) -> Result<Vec<String>, BoxError> {
-    let path =
-        pointer.strip_prefix('/').ok_or_else(|| format!("{pointer:?} is not a JSON pointer, such as /spec/size"))?;
-    Ok(path.split('/').map(|name| name.replace("~1", "/").replace("~0", "~")).collect())
-}
-
-fn take(object: &mut Value, path: &[String]) -> Result<Option<Value>, BoxError> {
-    if object.is_array() {
-        return Err("move_field cannot go through a list; call it on each element".into());
-    }
-    let (Some(members), [name, rest @ ..]) = (object.as_object_mut(), path) else { return Ok(None) };
-    if rest.is_empty() {
-        return Ok(members.remove(name));
-    }
-    let Some(parent) = members.get_mut(name) else { return Ok(None) };
-    let value = take(parent, rest)?;
-    if value.is_some() && parent.as_object().is_some_and(Map::is_empty) {
-        members.remove(name);
-    }
-    Ok(value)
 }
 
 impl TypeName {
@@ -236,12 +187,18 @@ impl<'a> Definition<'a> {
         self.versions().find(|version| version.name == name)
     }
 
+    /// The names of the versions that have the subresource `scale`.
+    pub(crate) fn scalable_versions(self) -> Vec<&'a str> {
+        self.versions().filter(|version| version.replicas_path.is_some()).map(|version| version.name).collect()
+    }
+
     pub(crate) fn versions(self) -> impl Iterator<Item = Version<'a>> {
         self.0["spec"]["versions"].as_array().into_iter().flatten().map(|version| Version {
             name: version["name"].as_str().unwrap_or_default(),
             schema: &version["schema"]["openAPIV3Schema"],
             is_served: version["served"] == true,
             is_storage: version["storage"] == true,
+            replicas_path: version["subresources"]["scale"]["specReplicasPath"].as_str(),
         })
     }
 }

@@ -39,9 +39,19 @@ impl<O: AnyOperator> WithWebhooks for O {}
 #[doc(hidden)]
 impl AnyWebhooks for Webhooks {
     fn needs(&self, definitions: &[Value]) -> Vec<Need> {
-        // Also those without a conversion, since a later release may have given them one.
-        let read = |definition| Need::new(DEFINITIONS, &["get"]).named(Definition(definition).name()).cluster_wide();
-        self.needs.iter().cloned().chain(definitions.iter().filter(|_| self.guards_versions).map(read)).collect()
+        let mut needs = self.needs.clone();
+        if !self.is_unguarded {
+            // Also those without a conversion, since a later release may have given them one.
+            let read =
+                |definition| Need::new(DEFINITIONS, &["get"]).named(Definition(definition).name()).cluster_wide();
+            needs.extend(definitions.iter().map(read));
+        }
+        for kind in self.validated_kinds() {
+            if Definition::find(definitions, kind).is_some_and(|it| !it.scalable_versions().is_empty()) {
+                needs.push(Need::new(kind.clone(), &["get"]));
+            }
+        }
+        needs
     }
 
     fn check(&self, config: Config, name: &str, definitions: &[Value]) -> Result<Vec<String>, BoxError> {
@@ -85,18 +95,17 @@ async fn serve(webhooks: &Webhooks, options: ServeOptions) -> Result<(), BoxErro
     let address = options.address.unwrap_or((Ipv6Addr::UNSPECIFIED, WEBHOOK_PORT).into());
     let listener = bind(address).map_err(|error| format!("cannot listen on {address}: {error}"))?;
     tracing::info!("serving webhooks on {}", listener.local_addr()?);
-    if webhooks.guards_versions
-        && let Err(error) = &client
-    {
-        tracing::warn!("guard_versions cannot check the CRDs: {error}");
-    }
     let (sender, obstacle) = tokio::sync::watch::channel(None);
-    match client.clone().ok().filter(|_| webhooks.guards_versions) {
-        Some(client) => {
+    match client.clone() {
+        _ if webhooks.is_unguarded || options.definitions.is_empty() => drop(sender),
+        Ok(client) => {
             let definitions = options.definitions.clone();
             tokio::spawn(StartupCheck { webhooks: webhooks.clone(), definitions, client, service }.run(sender));
         }
-        None => drop(sender),
+        Err(error) => {
+            tracing::warn!("the version guard cannot check the CRDs: {error}");
+            drop(sender);
+        }
     }
     let webhooks = webhooks.with_definitions(&options.definitions);
     Ok(Server::new(webhooks, client, obstacle, certificate).run(listener, terminated).await?)

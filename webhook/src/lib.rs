@@ -17,17 +17,23 @@ mod convertible;
 mod expiry;
 mod extension;
 mod field_errors;
+mod losses;
 mod manifests;
 mod merge;
 mod metrics;
+mod moves;
 mod outage;
 mod pairing;
+mod path;
 mod pool;
+mod probe;
 mod protocol;
 mod readiness;
 mod review;
 mod round_trips;
+mod scale;
 mod server;
+mod size;
 mod storage;
 #[cfg(feature = "testkit")]
 mod testkit;
@@ -36,9 +42,9 @@ mod violations;
 mod webhooks;
 
 pub use admission::Admitted;
-pub use conversion::move_field;
 pub use extension::WithWebhooks;
 pub use field_errors::FieldErrors;
+pub use moves::{move_field, move_from_annotation, move_to_annotation};
 pub use review::Review;
 #[cfg(feature = "testkit")]
 pub use testkit::{Installed, install};

@@ -102,14 +102,7 @@ impl<'a> Printer<'a> {
     }
 
     fn print_notes(&self) -> Result<(), BoxError> {
-        let Webhooks { admissions, converters, pods, .. } = self.webhooks;
-        let validated = || admissions.iter().filter(|it| it.stage == Stage::Validate).map(|it| &it.resource);
-        let lacks_validator = |hub: &&Resource| !validated().any(|it| it.group == hub.group && it.kind == hub.kind);
-        for kind in BTreeSet::from_iter(converters.iter().map(|it| &it.hub).filter(lacks_validator).map(|it| &it.kind))
-        {
-            let fix = "add Webhooks::validate, which refuses those even with an empty function";
-            writeln!(std::io::stderr(), "note: one {kind} that does not convert fails whole lists; {fix}")?;
-        }
+        let pods = &self.webhooks.pods;
         let own = self.namespace()?;
         let is_exempt = |name: &String| name == own || name == "kube-system";
         if pods.label.is_some() && self.installation.watched.as_ref().is_some_and(|it| it.iter().all(is_exempt)) {
@@ -192,14 +185,23 @@ impl<'a> Printer<'a> {
     fn match_own_kinds(&self, stage: Stage, entry: &mut Value) -> Result<(), BoxError> {
         let mut rules = Vec::new();
         let mut members = BTreeSet::from(["spec"]);
-        for admission in self.webhooks.admissions.iter().filter(|admission| admission.stage == stage) {
-            let definition = self.definition_of(&admission.resource)?;
-            let rule = json!({
-                "operations": ["CREATE", "UPDATE"], "apiGroups": [definition.group()], "resources": [admission.resource.plural],
-                "apiVersions": Vec::from_iter(definition.versions().map(|version| version.name)),
-            });
-            if !rules.contains(&rule) {
-                rules.push(rule);
+        let mut has_scale = false;
+        for kind in self.webhooks.kinds(stage) {
+            let definition = self.definition_of(kind)?;
+            let mut add_rule = |operations: &[&str], resource: &str, versions: &[&str]| {
+                let rule = json!({
+                    "operations": operations, "apiGroups": [definition.group()], "resources": [resource], "apiVersions": versions,
+                });
+                if !rules.contains(&rule) {
+                    rules.push(rule);
+                }
+            };
+            add_rule(&["CREATE", "UPDATE"], &kind.plural, &Vec::from_iter(definition.versions().map(|it| it.name)));
+            // It is in the same entry, because a server from before this rule admits an unknown kind, but not an unknown path.
+            let scalable = definition.scalable_versions();
+            if stage == Stage::Validate && !scalable.is_empty() {
+                add_rule(&["UPDATE"], &format!("{}/scale", kind.plural), &scalable);
+                has_scale = true;
             }
             let declared =
                 definition.versions().filter_map(|version| version.schema["properties"].as_object()).flatten();
@@ -212,6 +214,10 @@ impl<'a> Printer<'a> {
         for Trigger { map, key } in &self.webhooks.triggers {
             let path = format!("metadata[?{}][?{}]", json!(map), json!(key));
             expression += &format!(" || object.{path} != oldObject.{path}");
+        }
+        if has_scale {
+            // Comparing two Scales would miss a change from no count to zero.
+            expression += " || has(request.subResource)";
         }
         entry["rules"] = rules.into();
         entry["matchConditions"] = json!([{"name": "changes-data", "expression": expression}]);

@@ -3,16 +3,16 @@
 //! A typed object lacks the fields that its type does not know, and has zero values that the request lacks. So only its
 //! difference from before the mutator counts. Members whose text is equal are not parsed.
 
-use crate::pairing::{Pairing, Source, hash, origins, sources};
-use crate::round_trips::join;
-use crate::unknown_fields::UnknownFields;
+use crate::pairing::{Source, origins, sources};
+use crate::path::Path;
+use crate::probe::Probe;
+use crate::unknown_fields::{Decoded, EditedList};
 use informer_core::__private::number::parse_value;
 use serde::Deserialize;
 use serde_json::value::{RawValue, to_raw_value};
 use serde_json::{Map, Result, Value};
 use std::borrow::Cow;
-use std::cell::OnceCell;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 pub(crate) type Members<'a> = BTreeMap<String, &'a RawValue>;
 
@@ -27,17 +27,39 @@ enum Caution {
 }
 
 /// One attempt at a merge.
-struct Merger {
+struct Merger<'a> {
     caution: Caution,
+    /// The new `null` members that are written. The others are taken for a `None` without `skip_serializing_if`.
+    data_nulls: BTreeSet<Path>,
+    findings: Findings<'a>,
+}
+
+/// What an attempt has met that its result must be checked for.
+#[derive(Default)]
+struct Findings<'a> {
     has_guessed: bool,
-    tied_fields: BTreeSet<String>,
+    omitted_nulls: BTreeSet<Path>,
+    /// Fields that the typed object lacks, in list items whose partner is not confirmed.
+    fields_at_risk: BTreeSet<Path>,
+    /// The parts of the request that the mutator has removed or replaced.
+    discarded: Vec<Decoded<'a>>,
+    /// The texts of the typed objects that are new or changed.
+    written: HashSet<&'a str>,
+    has_added: bool,
 }
 
 /// The result of a merge.
 pub(crate) struct Merged {
     pub(crate) object: Box<RawValue>,
-    /// The paths of unknown fields that a tie may have put on the wrong item of a list.
-    pub(crate) tied_fields: BTreeSet<String>,
+    pub(crate) risk: Option<Risk>,
+}
+
+/// Data of the request that the mutator has not seen, and that a merge may have lost.
+pub(crate) enum Risk {
+    /// The type lacks this field.
+    UnknownField(Path),
+    /// A projection has dropped this `null`, although its type can hold it.
+    HiddenNull(Path),
 }
 
 /// Returns `sent` with the changes from `before` to `after`.
@@ -49,19 +71,32 @@ pub(crate) fn merge(
     after: &RawValue,
     read: &dyn Fn(&RawValue) -> Option<Value>,
 ) -> Result<Merged> {
-    let meaning = |object: &RawValue| read(object).as_ref().map(unordered_hash);
-    let mut merger = Merger::new(Caution::OnlyChanges);
-    let smallest = merger.values("", Some(sent), Some(before), after)?;
-    if merger.has_guessed && meaning(&smallest) != meaning(after) {
+    let probe = Probe(read);
+    let is_faithful = |object: &RawValue| probe.meaning(object) == probe.meaning(after);
+    let run = |caution, data_nulls| -> Result<_> {
+        let mut merger = Merger { caution, data_nulls, findings: Findings::default() };
+        let object = merger.values(&Path::default(), Some(sent), Some(before), after)?;
+        Ok((object, merger.findings))
+    };
+    let attempt = |caution| {
+        let (object, findings) = run(caution, BTreeSet::new())?;
+        if findings.omitted_nulls.is_empty() || is_faithful(&object) {
+            return Ok((object, findings));
+        }
+        run(caution, probe.data_nulls(after, findings.omitted_nulls))
+    };
+
+    let (mut object, mut findings) = attempt(Caution::OnlyChanges)?;
+    if findings.has_guessed && !is_faithful(&object) {
         for caution in [Caution::WholeDefaults, Caution::WholeItems] {
-            let mut merger = Merger::new(caution);
-            let object = merger.values("", Some(sent), Some(before), after)?;
-            if meaning(&object) == meaning(after) {
-                return Ok(Merged { object, tied_fields: merger.tied_fields });
+            let larger = attempt(caution)?;
+            if is_faithful(&larger.0) {
+                (object, findings) = larger;
+                break;
             }
         }
     }
-    Ok(Merged { object: smallest, tied_fields: merger.tied_fields })
+    Ok(Merged { object, risk: findings.risk(sent, before, &probe) })
 }
 
 /// The JSON Patch from `sent` to `changed`.
@@ -75,34 +110,36 @@ pub(crate) fn parts<'a, P: Default + Deserialize<'a>>(value: Option<&'a RawValue
     value.and_then(|value| serde_json::from_str(value.get()).ok()).unwrap_or_default()
 }
 
-/// A member that is `null` counts as missing, as a `None` without `skip_serializing_if` should.
+fn is_null(value: &RawValue) -> bool {
+    value.get() == "null"
+}
+
+/// A member, unless it is `null`.
 fn member<'a>(members: &Members<'a>, name: &str) -> Option<&'a RawValue> {
-    members.get(name).copied().filter(|value| value.get() != "null")
+    members.get(name).copied().filter(|value| !is_null(value))
 }
 
 fn changed_names<'a>(before: &'a Members<'_>, after: &'a Members<'_>) -> impl Iterator<Item = &'a String> {
     let names = before.keys().chain(after.keys().filter(|name| !before.contains_key(*name)));
-    names.filter(|name| member(before, name).map(RawValue::get) != member(after, name).map(RawValue::get))
+    names.filter(|name| before.get(*name).map(|it| it.get()) != after.get(*name).map(|it| it.get()))
 }
 
-impl Merger {
-    fn new(caution: Caution) -> Self {
-        Merger { caution, has_guessed: false, tied_fields: BTreeSet::new() }
-    }
-
+impl<'a> Merger<'a> {
     /// `None` stands for a missing member.
     fn values(
         &mut self,
-        path: &str,
-        sent: Option<&RawValue>,
-        before: Option<&RawValue>,
-        after: &RawValue,
+        path: &Path,
+        sent: Option<&'a RawValue>,
+        before: Option<&'a RawValue>,
+        after: &'a RawValue,
     ) -> Result<Box<RawValue>> {
+        self.findings.has_added |= before.is_none();
         let is_default = sent.is_none() && before.is_some();
         let before = before.filter(|_| !is_default || self.caution == Caution::OnlyChanges);
         match after.get().as_bytes().first() {
             Some(b'{') => {
-                self.has_guessed |= is_default;
+                self.findings.has_guessed |= is_default;
+                self.findings.written.insert(after.get());
                 self.objects(path, parts(sent), &parts(before), &parts(Some(after)))
             }
             Some(b'[') => {
@@ -114,32 +151,46 @@ impl Merger {
 
     fn objects(
         &mut self,
-        path: &str,
-        sent: Members<'_>,
-        before: &Members<'_>,
-        after: &Members<'_>,
+        path: &Path,
+        sent: Members<'a>,
+        before: &Members<'a>,
+        after: &Members<'a>,
     ) -> Result<Box<RawValue>> {
         let mut merged = BTreeMap::from_iter(sent.iter().map(|(name, value)| (name, Cow::Borrowed(*value))));
         for name in changed_names(before, after) {
-            match member(after, name) {
-                Some(new) => {
-                    let value = self.values(&join(path, name), member(&sent, name), member(before, name), new)?;
-                    merged.insert(name, Cow::Owned(value))
+            let path = path.member(name);
+            let old = member(before, name);
+            if let Some(new) = member(after, name) {
+                merged.insert(name, Cow::Owned(self.values(&path, member(&sent, name), old, new)?));
+                continue;
+            }
+
+            // If the mutator has seen no value here, then a value in the request is unknown to its type, and stays.
+            if old.is_some() || !after.contains_key(name) && member(&sent, name).is_none() {
+                merged.remove(name);
+            }
+            if let Some((sent, typed)) = member(&sent, name).zip(old) {
+                self.findings.discarded.push(Decoded { path: path.clone(), sent, typed });
+            }
+            if let Some(&null) = after.get(name) {
+                if self.data_nulls.contains(&path) {
+                    merged.insert(name, Cow::Borrowed(null));
+                } else {
+                    self.findings.omitted_nulls.insert(path);
                 }
-                None => merged.remove(name),
-            };
+            }
         }
         to_raw_value(&merged)
     }
 
     fn lists(
         &mut self,
-        path: &str,
-        sent: &[&RawValue],
-        before: &[&RawValue],
-        after: &[&RawValue],
+        path: &Path,
+        sent: &[&'a RawValue],
+        before: &[&'a RawValue],
+        after: &[&'a RawValue],
     ) -> Result<Box<RawValue>> {
-        let path = &format!("{path}[]");
+        let path = &path.items();
         // Appending, the most common change, needs no pairing.
         let unchanged = before.iter().zip(after).take_while(|(old, new)| old.get() == new.get()).count();
         if unchanged == before.len() && unchanged == sent.len() {
@@ -150,52 +201,44 @@ impl Merger {
         }
         let sources = sources(before, sent);
         let origins = origins(after, before);
-        let tied = tied_fields(sent, before, &sources, &origins);
-        self.tied_fields.extend(tied.iter().map(|field| format!("{path}{field}")));
+        let list = EditedList { path, sent, before, after, sources: &sources, origins: &origins };
+        self.findings.fields_at_risk.extend(list.fields_at_risk());
 
         let sources = sources.partners;
-        self.has_guessed |= sources.iter().flatten().any(|source| !source.is_certain);
+        self.findings.has_guessed |= sources.iter().flatten().any(|source| !source.is_certain);
+        let decoded =
+            |old: usize, source: Source| Decoded { path: path.clone(), sent: sent[source.at], typed: before[old] };
+        let mut unused = sources.clone();
         let mut merged = Vec::new();
         for (item, origin) in after.iter().zip(origins.partners) {
-            let is_trusted = |source: &Source| source.is_certain || self.caution != Caution::WholeItems;
-            merged.push(match origin.zip(origin.and_then(|at| sources[at]).filter(is_trusted)) {
-                Some((origin, source)) if before[origin].get() == item.get() => sent[source.at].to_owned(),
-                Some((origin, source)) => self.values(path, Some(sent[source.at]), Some(before[origin]), item)?,
+            merged.push(match origin.and_then(|old| Some((old, unused[old].take()?))) {
+                Some((old, source)) if !source.is_certain && self.caution == Caution::WholeItems => {
+                    self.findings.fields_at_risk.extend(decoded(old, source).unknown_fields().paths());
+                    self.values(path, None, None, item)?
+                }
+                Some((old, source)) if before[old].get() == item.get() => sent[source.at].to_owned(),
+                Some((old, source)) => self.values(path, Some(sent[source.at]), Some(before[old]), item)?,
                 None => self.values(path, None, None, item)?,
             });
         }
+        let removed = unused.into_iter().enumerate().filter_map(|(old, source)| Some(decoded(old, source?)));
+        self.findings.discarded.extend(removed);
         to_raw_value(&merged)
     }
 }
 
-/// The unknown fields that would differ if a tie had gone the other way. One such tie in a list is enough to warn.
-fn tied_fields(
-    sent: &[&RawValue],
-    before: &[&RawValue],
-    sources: &Pairing<Source>,
-    origins: &Pairing<usize>,
-) -> BTreeSet<String> {
-    // Most items are in no tie, and some are in many.
-    let cache = Vec::from_iter(sent.iter().map(|_| OnceCell::new()));
-    let of_sent = |at: usize, typed: usize| cache[at].get_or_init(|| UnknownFields::of(sent[at], before[typed]));
-    let none = UnknownFields::default();
-    let of_typed = |typed: usize| sources.partners[typed].map_or(&none, |source| of_sent(source.at, typed));
-    let of_mutated = |item: usize| origins.partners[item].map_or(&none, of_typed);
-
-    let of_mutator = origins.ties.iter().map(|tie| of_mutated(tie.item).differences(of_typed(tie.old)));
-    let of_decoding = sources.ties.iter().map(|tie| of_typed(tie.item).differences(of_sent(tie.old, tie.item)));
-    of_mutator.chain(of_decoding).find(|fields| !fields.is_empty()).unwrap_or_default()
-}
-
-/// Ignores `null` members, and the order of lists, which differs between two equal `HashSet`s.
-fn unordered_hash(value: &Value) -> u64 {
-    match value {
-        Value::Array(items) => hash(items.iter().map(unordered_hash).fold(0, u64::wrapping_add)),
-        Value::Object(members) => {
-            let present = members.iter().filter(|(_, member)| !member.is_null());
-            hash(present.map(|(name, member)| hash((name, unordered_hash(member)))).fold(1, u64::wrapping_add))
+impl Findings<'_> {
+    fn risk(mut self, sent: &RawValue, before: &RawValue, probe: &Probe<'_>) -> Option<Risk> {
+        // What the mutator has removed in one place, it may have written in another.
+        let mut nulls = BTreeSet::new();
+        for part in &self.discarded {
+            self.fields_at_risk.extend(part.moved_fields(&self.written));
+            if self.has_added {
+                nulls.extend(part.unknown_fields().nulls);
+            }
         }
-        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => hash(value),
+        let unknown = probe.first_unknown(sent, self.fields_at_risk).map(Risk::UnknownField);
+        unknown.or_else(|| probe.first_hidden_null(before, nulls).map(Risk::HiddenNull))
     }
 }
 

@@ -1,4 +1,4 @@
-//! Finds which items of two lists are the same item, so that a field that the mutator's type lacks stays with its item.
+//! Finds which items of two lists are the same item, so that only the mutator's changes are written to each.
 //!
 //! A list exists three times. Here the type is a sorted set of rules without the field `note`, and the mutator adds a
 //! rule and edits another:
@@ -13,16 +13,17 @@
 //! origins(after, before) = [none, 0, 1]   dns is new, ssh is equal, and web is the most similar rule of its name
 //! ```
 //!
-//! `merge` follows both results back, from `after[2]` to `before[1]` to `sent[0]`, so `web` keeps `note: a`.
+//! `merge` follows both results back, from `after[2]` to `before[1]` to `sent[0]`, and writes only the port of `web`.
 //!
 //! Both functions pair the equal items first, and then the most similar of the rest. Items have no identity, so the
 //! second step is a guess. Where two partners fit equally well, positions decide, and the result has a `Tie`.
+//! `unknown_fields` lets no field rest on a guess, so it refuses this example: the rules with a `note` have moved.
 //!
 //! In this file, `item` is a position in the later list, and `old` one in the earlier list.
 
 use informer_core::__private::number::parse_value;
-use serde_json::Value;
 use serde_json::value::RawValue;
+use serde_json::{Map, Value};
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashMap};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
@@ -177,12 +178,19 @@ pub(crate) fn origins(after: &[&RawValue], before: &[&RawValue]) -> Pairing<usiz
     };
     pairs.add_similar(&items, &earlier, may_be_edit);
     pairs.forget_ties_of_equal_items(&texts(after));
-
-    // Most mutators edit items in place, such as the image of each container. They must not warn for every object.
-    if pairs.keeps_every_position() {
-        pairs.ties.clear();
-    }
     Pairing { partners: pairs.partners, ties: pairs.ties }
+}
+
+/// True if `item` has kept one of the values inside `old`, or `old` had none.
+pub(crate) fn shares_content(item: &RawValue, old: &RawValue) -> bool {
+    if item.get() == old.get() {
+        return true;
+    }
+    // Every object has the feature of an empty one, so that one is no evidence.
+    let empty = features(&Value::Object(Map::new()));
+    let mut old = features(&parse(old));
+    old.retain(|feature| !empty.contains(feature));
+    old.is_empty() || Similarity::of(&features(&parse(item)), &old).shared_values > 0
 }
 
 /// A hash without a random seed, so that all replicas pair a list in the same way.
@@ -274,11 +282,6 @@ impl Pairs {
             }
         }
         self.ties.retain(|tie| winners[tie.old] != Some(items[tie.item]));
-    }
-
-    /// True if the lists have the same length, and each item's partner has the item's own position.
-    fn keeps_every_position(&self) -> bool {
-        self.partners.iter().copied().eq((0..self.is_taken.len()).map(Some))
     }
 
     /// Pairs the remaining items that `may_pair` allows. The best pairs of the whole list go first, so that an early

@@ -3,10 +3,11 @@
 use crate::admission::{Stage, Subject};
 use crate::conversion::{TypeName, catching_panics};
 use crate::review::{Context, Host, TimedOut, User};
+use crate::scale::{ResourceName, Scaled};
+use crate::size::parse_storable;
 use crate::{BoxError, FieldErrors, Webhooks, merge};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use hyper::StatusCode;
-use informer_core::__private::number::parse_value;
 use serde::{Deserialize, Serialize};
 use serde_json::value::{RawValue, to_raw_value};
 use serde_json::{Value, json};
@@ -33,6 +34,10 @@ struct Envelope<R> {
 struct AdmissionRequest<'a> {
     uid: String,
     kind: TypeName,
+    #[serde(default)]
+    resource: ResourceName,
+    #[serde(default)]
+    sub_resource: String,
     #[serde(default)]
     name: String,
     #[serde(default)]
@@ -81,8 +86,17 @@ pub(crate) fn admit(webhooks: &Webhooks, stage: Stage, body: &[u8], host: Host) 
         warnings: Mutex::default(),
         host,
     });
-    let subject = Subject { name: &request.kind, object: request.object, old: request.old_object };
-    let decision = decide(webhooks, stage, &subject, &context);
+    let is_scale = stage == Stage::Validate && request.sub_resource == "scale";
+    let scalable = is_scale.then(|| webhooks.scalable(&request.resource)).flatten();
+    let name = scalable.as_ref().map_or(&request.kind, |scalable| &scalable.name);
+    let decide_on =
+        |object: &RawValue, old: Option<&RawValue>| decide(webhooks, stage, &Subject { name, object, old }, &context);
+    let decision = match scalable.as_ref().map(|scalable| scalable.read(&request.name, request.object, &context)) {
+        None => decide_on(request.object, request.old_object),
+        Some(Ok(Some(Scaled { object, old }))) => decide_on(&object, Some(&old)),
+        Some(Ok(None)) => Ok(json!({"allowed": true})),
+        Some(Err(error)) => Err(error),
+    };
     let has_timed_out = decision.as_ref().is_err_and(|error| error.is::<TimedOut>());
     if has_timed_out && stage == Stage::MutatePods && webhooks.pods.ignores_failures {
         // The API server ignores only a call without a review.
@@ -90,7 +104,7 @@ pub(crate) fn admit(webhooks: &Webhooks, stage: Stage, body: &[u8], host: Host) 
     }
     let mut response = decision.unwrap_or_else(|error| {
         if let Some(fields) = error.downcast_ref::<FieldErrors>() {
-            let TypeName { group, kind, .. } = subject.name;
+            let TypeName { group, kind, .. } = name;
             let details = json!({"group": group, "kind": kind, "name": request.name, "causes": fields.causes()});
             let status = json!({"code": 422, "reason": "Invalid", "message": fields.to_string(), "details": details});
             return json!({"allowed": false, "status": status});
@@ -98,9 +112,9 @@ pub(crate) fn admit(webhooks: &Webhooks, stage: Stage, body: &[u8], host: Host) 
         // Clients retry a 500, and take a 403 for a missing permission.
         let failed_request = error.downcast_ref::<informer_tokio::Error>().map(informer_tokio::Error::kind);
         if let Some(kind) = &failed_request {
-            tracing::warn!(path = stage.name(), "a request of a function for {} has failed: {kind:?}", subject.name);
+            tracing::warn!(path = stage.name(), "a request of a function for {name} has failed: {kind:?}");
         } else if has_timed_out {
-            tracing::warn!(path = stage.name(), "a function for {} has timed out", subject.name);
+            tracing::warn!(path = stage.name(), "a function for {name} has timed out");
         }
         let is_transient = failed_request.is_some() || has_timed_out;
         json!({"allowed": false, "status": {"code": if is_transient { 500 } else { 400 }, "message": error.to_string()}})
@@ -124,7 +138,7 @@ pub(crate) fn convert(webhooks: &Webhooks, body: &[u8]) -> Result<Vec<u8>, Refus
     let version = request.desired_api_version.rsplit('/').next().unwrap_or_default();
     // One at a time, because a parsed object takes many times its size.
     let converted = request.objects.iter().map(|object| -> Result<_, BoxError> {
-        let mut object: Value = parse_value(object.get())?;
+        let mut object = parse_storable(object)?;
         let key = ["namespace", "name"].map(|part| object["metadata"][part].as_str().unwrap_or_default()).join("/");
         let name = TypeName::of(&object);
         if let Err(error) = catching_panics(|| webhooks.convert_to(&mut object, version)) {
@@ -178,5 +192,12 @@ fn is_too_deep(json: &RawValue) -> bool {
 impl Refusal {
     pub(crate) fn new(status: StatusCode, message: impl Into<String>) -> Self {
         Refusal { status, message: message.into() }
+    }
+
+    /// The body of the response. For most codes, the API server shows its own text in place of any other body.
+    pub(crate) fn to_status(&self) -> Vec<u8> {
+        let Refusal { status, message } = self;
+        let status = json!({"apiVersion": "v1", "kind": "Status", "status": "Failure", "code": status.as_u16(), "message": message});
+        status.to_string().into()
     }
 }

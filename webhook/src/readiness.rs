@@ -18,8 +18,8 @@ use tokio::time::{sleep, timeout};
 pub(crate) const DEFINITIONS: Resource =
     Resource::cluster("apiextensions.k8s.io", "v1", "customresourcedefinitions", "CustomResourceDefinition");
 
-/// The first probe waits for the check, and has 5 s.
-const CHECK_TIMEOUT: Duration = Duration::from_secs(4);
+/// The first probe waits for the check, and has 5 s. An admission request has 8 s.
+const READ_TIMEOUT: Duration = Duration::from_secs(4);
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Why the server is not ready, or `None` during the first check. The channel closes when it becomes ready.
@@ -51,7 +51,7 @@ impl StartupCheck {
                     Err(error) if obstacle.is_some() => {
                         tracing::warn!("the server stays unready until it can read the CRD {name} again: {error}");
                     }
-                    Err(error) => tracing::warn!("guard_versions cannot check the CRD {name}: {error}"),
+                    Err(error) => tracing::warn!("the version guard cannot check the CRD {name}: {error}"),
                 }
             }
             let Some(first) = obstacles.iter().flatten().next() else { return };
@@ -63,10 +63,7 @@ impl StartupCheck {
     fn start_read(&self, name: &str) -> JoinHandle<Result<Option<Value>, BoxError>> {
         let client = self.client.clone();
         let name = name.to_owned();
-        tokio::spawn(async move {
-            let result = timeout(CHECK_TIMEOUT, read_installed(&client, &name)).await;
-            result.map_err(|_| format!("no response in {CHECK_TIMEOUT:?}"))?
-        })
+        tokio::spawn(async move { read_installed(&client, &name).await })
     }
 
     fn find_obstacle(&self, own: Definition<'_>, installed: Definition<'_>) -> Option<String> {
@@ -91,6 +88,8 @@ pub(crate) async fn current(mut obstacle: Obstacle) -> Option<String> {
 
 /// The installed CRD of that name, or `None` after a 404.
 pub(crate) async fn read_installed(client: &Client, name: &str) -> Result<Option<Value>, BoxError> {
-    let found = client.api_of::<DynamicObject>(DEFINITIONS).get_opt(&Key::new("", name)).await?;
+    let definitions = client.api_of::<DynamicObject>(DEFINITIONS);
+    let found = timeout(READ_TIMEOUT, definitions.get_opt(&Key::new("", name))).await;
+    let found = found.map_err(|_| format!("no response in {READ_TIMEOUT:?}"))??;
     Ok(found.map(|definition| definition.parse()).transpose()?)
 }

@@ -87,7 +87,7 @@ impl<T> Review<T> {
     ///
     /// In an async function, which uses [`client`](Self::client) instead.
     pub fn get<K: Object>(&self, key: &Key) -> Result<Option<K>, BoxError> {
-        self.block_on(async { Ok(self.client()?.api::<K>().get_opt(key).await?) })
+        self.context.block_on(async { Ok(self.client()?.api::<K>().get_opt(key).await?) })
     }
 
     /// A client of the API server for an async function, with the [permissions](crate::Webhooks::need) of the webhooks.
@@ -96,17 +96,21 @@ impl<T> Review<T> {
     ///
     /// If there is no cluster, as in [`Webhooks::admit`](crate::Webhooks::admit).
     pub fn client(&self) -> Result<&Client, BoxError> {
-        (*self.context.host.client).as_ref().map_err(|cause| format!("the webhook has no client: {cause}").into())
-    }
-
-    /// Runs `work` on the function's thread, and cancels it at the request's deadline.
-    pub(crate) fn block_on<R>(&self, work: impl Future<Output = Result<R, BoxError>>) -> Result<R, BoxError> {
-        let Host { runtime, deadline, .. } = &self.context.host;
-        runtime.block_on(async { timeout_at(*deadline, work).await.map_err(|_| TimedOut)? })
+        self.context.client()
     }
 }
 
 impl Context {
+    pub(crate) fn client(&self) -> Result<&Client, BoxError> {
+        (*self.host.client).as_ref().map_err(|cause| format!("the webhook has no client: {cause}").into())
+    }
+
+    /// Runs `work` on the function's thread, and cancels it at the request's deadline.
+    pub(crate) fn block_on<R>(&self, work: impl Future<Output = Result<R, BoxError>>) -> Result<R, BoxError> {
+        let Host { runtime, deadline, .. } = &self.host;
+        runtime.block_on(async { timeout_at(*deadline, work).await.map_err(|_| TimedOut)? })
+    }
+
     pub(crate) fn warn(&self, message: String) {
         // The API server drops a warning that has a control character.
         let message = message.replace(char::is_control, " ");

@@ -56,6 +56,7 @@ pub(crate) const CONVERSION: Limits =
 pub(crate) const CONVERSION_PATH: &str = "convert";
 pub(crate) const DRAIN: Duration = Duration::from_secs(15);
 
+const JSON: &str = "application/json";
 const MAX_CONNECTIONS: usize = 4096;
 const MAX_HEADER_BYTES: usize = 64 * 1024;
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -101,7 +102,7 @@ struct Content {
 
 impl Content {
     fn json(body: Vec<u8>) -> Self {
-        Content { content_type: "application/json", body }
+        Content { content_type: JSON, body }
     }
 }
 
@@ -201,9 +202,9 @@ impl Server {
     async fn respond(self: Arc<Self>, request: Request<Incoming>) -> Result<Response<Full<Bytes>>, Infallible> {
         let (status, content_type, body) = match self.route(request).await {
             Ok(Content { content_type, body }) => (StatusCode::OK, content_type, body),
-            Err(Refusal { status, message }) => {
-                self.warn(&message);
-                (status, "text/plain; charset=utf-8", message.into())
+            Err(refusal) => {
+                self.warn(&refusal.message);
+                (refusal.status, JSON, refusal.to_status())
             }
         };
         let mut response = Response::new(Full::from(body));

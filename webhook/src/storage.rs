@@ -78,7 +78,7 @@ fn add_defaults(value: &mut Value, schema: &Value) {
     }
 }
 
-fn member_schema<'a>(schema: &'a Value, name: &str) -> Option<&'a Value> {
+pub(crate) fn member_schema<'a>(schema: &'a Value, name: &str) -> Option<&'a Value> {
     schema["properties"].get(name).or(schema.get("additionalProperties"))
 }
 

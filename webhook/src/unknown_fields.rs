@@ -1,52 +1,139 @@
-//! Finds the fields of a list item that decoding has dropped, so that a warning can name them.
+//! Finds the fields that decoding has dropped, and those of them that a mutator's edit of a list puts at risk.
 
 use crate::merge::{Members, parts};
-use crate::pairing::{hash, sources};
+use crate::pairing::{Pairing, Source, hash, shares_content, sources};
+use crate::path::Path;
 use informer_core::__private::number::canonical;
 use serde_json::value::RawValue;
-use std::collections::{BTreeMap, BTreeSet};
+use std::cell::OnceCell;
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 
-/// The hashes of the values at each path within an item, such as `.subPath` or `.ports[].protocol`.
+/// A part of the request, and what decoding has made of it.
+pub(crate) struct Decoded<'a> {
+    pub(crate) path: Path,
+    pub(crate) sent: &'a RawValue,
+    pub(crate) typed: &'a RawValue,
+}
+
+/// The members of a part of the request, at any depth, that its typed value lacks.
 #[derive(Default)]
-pub(crate) struct UnknownFields(BTreeMap<String, Vec<u64>>);
+pub(crate) struct UnknownFields {
+    /// The hashes of the values at each path.
+    values: BTreeMap<Path, Vec<u64>>,
+    /// The members that are `null`. Most of them are not data.
+    pub(crate) nulls: BTreeSet<Path>,
+}
 
-impl UnknownFields {
-    /// The members of `sent`, at any depth, that `typed` lacks.
-    pub(crate) fn of(sent: &RawValue, typed: &RawValue) -> Self {
+/// A list in the request, and before and after the mutator, with the pairs of its items.
+pub(crate) struct EditedList<'a> {
+    /// The path of the items.
+    pub(crate) path: &'a Path,
+    pub(crate) sent: &'a [&'a RawValue],
+    pub(crate) before: &'a [&'a RawValue],
+    pub(crate) after: &'a [&'a RawValue],
+    pub(crate) sources: &'a Pairing<Source>,
+    pub(crate) origins: &'a Pairing<usize>,
+}
+
+impl EditedList<'_> {
+    /// The unknown fields whose item is not confirmed by both its position and its content.
+    ///
+    /// Neither is enough alone. From `[a]` to `[b, a]`, the mutator may have inserted `b`, or renamed `a` and appended
+    /// a new `a`. From `[a, b]` to `[c, d]`, it may have edited the items in place, or also swapped them.
+    pub(crate) fn fields_at_risk(&self) -> BTreeSet<Path> {
+        let EditedList { path, sent, before, after, sources, origins } = *self;
+
+        // Most items are in no tie, and some are in many.
+        let cache = Vec::from_iter(sent.iter().map(|_| OnceCell::new()));
+        let of_sent = |at: usize, typed: usize| {
+            cache[at]
+                .get_or_init(|| Decoded { path: path.clone(), sent: sent[at], typed: before[typed] }.unknown_fields())
+        };
+        let none = UnknownFields::default();
+        let of_typed = |typed: usize| sources.partners[typed].map_or(&none, |source| of_sent(source.at, typed));
+        let of_mutated = |item: usize| origins.partners[item].map_or(&none, of_typed);
+
+        let is_confirmed =
+            |at: usize| origins.partners.get(at) == Some(&Some(at)) && shares_content(after[at], before[at]);
+        // The missing items were removed only if no remaining item can be one of them.
+        let is_truncated = after.len() < before.len() && (0..after.len()).all(is_confirmed);
+        let unconfirmed = (0..before.len()).filter(|old| !is_truncated && !is_confirmed(*old));
+        let mut fields = BTreeSet::from_iter(unconfirmed.flat_map(|old| of_typed(old).paths()));
+
+        // Content confirms nothing if another item fits as well. That matters where the two have different fields.
+        for tie in &origins.ties {
+            fields.extend(of_mutated(tie.item).differences(of_typed(tie.old)));
+        }
+        for tie in &sources.ties {
+            fields.extend(of_typed(tie.item).differences(of_sent(tie.old, tie.item)));
+        }
+        fields
+    }
+}
+
+impl<'a> Decoded<'a> {
+    pub(crate) fn unknown_fields(&self) -> UnknownFields {
         let mut fields = UnknownFields::default();
-        fields.collect(sent, typed, "");
+        fields.collect(self);
         fields
     }
 
-    /// The paths at which two items have different values, or only one has a value.
-    pub(crate) fn differences(&self, other: &Self) -> BTreeSet<String> {
-        if self.0 == other.0 {
-            return BTreeSet::new();
+    /// The unknown fields of each object in this part whose typed value is among the texts in `written`.
+    pub(crate) fn moved_fields(&self, written: &HashSet<&str>) -> BTreeSet<Path> {
+        if self.typed.get() != "{}" && written.contains(self.typed.get()) {
+            return self.unknown_fields().paths().collect();
         }
-        let paths = self.0.keys().chain(other.0.keys());
-        paths.filter(|path| self.0.get(*path) != other.0.get(*path)).cloned().collect()
+        self.children().iter().flat_map(|child| child.moved_fields(written)).collect()
     }
 
-    fn collect(&mut self, sent: &RawValue, typed: &RawValue, path: &str) {
-        if typed.get().starts_with('{') {
-            let known: Members<'_> = parts(Some(typed));
-            for (name, member) in parts::<Members<'_>>(Some(sent)) {
-                let path = format!("{path}.{name}");
-                match known.get(&name) {
-                    Some(typed) => self.collect(member, typed, &path),
-                    // These hold no data, and a type that has the field often leaves them out.
-                    None if matches!(member.get(), "null" | "[]") => {}
-                    None => self.0.entry(path).or_default().push(hash(canonical(parts(Some(member))))),
+    /// The members or items that both values have.
+    fn children(&self) -> Vec<Decoded<'a>> {
+        let mut children = Vec::new();
+        if self.typed.get().starts_with('{') {
+            let known: Members<'a> = parts(Some(self.typed));
+            for (name, sent) in parts::<Members<'a>>(Some(self.sent)) {
+                children.extend(known.get(&name).map(|&typed| Decoded { path: self.path.member(&name), sent, typed }));
+            }
+        } else if self.typed.get().starts_with('[') {
+            let sent: Vec<&RawValue> = parts(Some(self.sent));
+            let items: Vec<&RawValue> = parts(Some(self.typed));
+            for (&typed, source) in items.iter().zip(sources(&items, &sent).partners) {
+                children.extend(source.map(|source| Decoded { path: self.path.items(), sent: sent[source.at], typed }));
+            }
+        }
+        children
+    }
+}
+
+impl UnknownFields {
+    pub(crate) fn paths(&self) -> impl Iterator<Item = Path> {
+        self.values.keys().cloned()
+    }
+
+    /// The paths at which two items have different values, or only one has a value.
+    fn differences(&self, other: &Self) -> Vec<Path> {
+        let paths = self.values.keys().chain(other.values.keys());
+        paths.filter(|path| self.values.get(*path) != other.values.get(*path)).cloned().collect()
+    }
+
+    fn collect(&mut self, part: &Decoded<'_>) {
+        if part.typed.get().starts_with('{') {
+            let known: Members<'_> = parts(Some(part.typed));
+            let sent: Members<'_> = parts(Some(part.sent));
+            for (name, member) in sent.into_iter().filter(|(name, _)| !known.contains_key(name)) {
+                let path = part.path.member(&name);
+                match member.get() {
+                    "null" => {
+                        self.nulls.insert(path);
+                    }
+                    // It holds no data, and a type that has the field often leaves it out.
+                    "[]" => {}
+                    _ => self.values.entry(path).or_default().push(hash(canonical(parts(Some(member))))),
                 }
             }
-        } else if typed.get().starts_with('[') {
-            let sent: Vec<_> = parts(Some(sent));
-            let typed: Vec<_> = parts(Some(typed));
-            for (item, source) in typed.iter().zip(sources(&typed, &sent).partners) {
-                if let Some(source) = source {
-                    self.collect(sent[source.at], item, &format!("{path}[]"));
-                }
-            }
+        }
+        for child in part.children() {
+            self.collect(&child);
         }
     }
 }

@@ -6,8 +6,8 @@ use crate::conversion::Converter;
 use crate::review::Review;
 use informer_core::__private::decode::{Misfits, decode_parent};
 use informer_core::__private::number::parse_value;
-use informer_core::Object;
 use informer_core::operator::Need;
+use informer_core::{Object, Resource};
 use serde::Serialize;
 use serde_json::Value;
 use serde_json::value::{RawValue, to_raw_value};
@@ -48,7 +48,7 @@ pub struct Webhooks {
     pub(crate) pods: PodOptions,
     pub(crate) triggers: Vec<Trigger>,
     pub(crate) needs: Vec<Need>,
-    pub(crate) guards_versions: bool,
+    pub(crate) is_unguarded: bool,
     /// The operator's CRDs, once a server has these webhooks.
     pub(crate) definitions: Arc<[Value]>,
 }
@@ -77,8 +77,10 @@ impl Webhooks {
         Webhooks::default()
     }
 
-    /// Adds a validator of the custom resource `T`. An object that does not fit `T` is refused. So is one that
-    /// cannot be converted to [a version in use](Self::guard_versions), unless the old object cannot either.
+    /// Adds a validator of the custom resource `T`. An object that does not fit `T` is refused.
+    ///
+    /// If the CRD has the subresource `scale`, a write to that calls the validator with the object and its new count. The
+    /// webhook server reads the object for that, so its roles have `get` on `T`.
     pub fn validate<T: Object>(
         self,
         validate: impl Fn(&T, &Review<T>) -> Result<(), BoxError> + Send + Sync + 'static,
@@ -96,21 +98,24 @@ impl Webhooks {
         self,
         validate: impl AsyncFn(&T, &Review<T>) -> Result<(), BoxError> + Send + Sync + 'static,
     ) -> Self {
-        self.validate(move |object, review: &Review<T>| review.block_on(validate(object, review)))
+        self.validate(move |object, review: &Review<T>| review.context.block_on(validate(object, review)))
     }
 
     /// Adds a mutator of the custom resource `T`. Only what it changes is patched, so the fields that `T` lacks stay.
     ///
-    /// An object that does not fit `T` passes unchanged, because the server's check of the schema follows.
+    /// An object that does not fit `T` is refused. If the stored object does not fit either, the mutator is skipped with a
+    /// warning, so that the object can be repaired or deleted.
     ///
-    /// To keep those fields in a list, each item that the mutator leaves is paired with an earlier item: an equal one,
-    /// or else the most similar one with the same `name`. An item without a name is paired if it has only gained
-    /// members, or differs in one member. If it has moved too, it must keep most members, and a value that no other
-    /// item had. An item without a partner counts as new, and has only the fields of `T`.
+    /// A list item with fields that `T` lacks must stay at its position, and be recognisable there. Otherwise the request
+    /// is refused, because those fields could be lost or end up on another item. An item is recognisable if it is unchanged,
+    /// or if all of these hold:
     ///
-    /// Positions decide between partners that fit equally well. If these differ in a field that `T` lacks, the
-    /// response and the log have a warning that names the field. A list counts as edited in place, with no warning, if
-    /// it keeps its length and every item is paired with its own position.
+    /// - It keeps its `name`. Without a name, it has only gained members, or differs in one member.
+    /// - It keeps one of its values, if it had any.
+    /// - No other changed item resembles it as much, unless both have the same unknown fields.
+    ///
+    /// So a mutator can append items, remove the last ones, and edit them in place. A set's items can change their
+    /// positions with any edit. Moving an object with unknown fields to another field is refused too.
     pub fn mutate<T: Object + Serialize>(
         self,
         mutate: impl Fn(&mut T, &Review<T>) -> Result<(), BoxError> + Send + Sync + 'static,
@@ -123,7 +128,7 @@ impl Webhooks {
         self,
         mutate: impl AsyncFn(&mut T, &Review<T>) -> Result<(), BoxError> + Send + Sync + 'static,
     ) -> Self {
-        self.mutate(move |object, review: &Review<T>| review.block_on(mutate(object, review)))
+        self.mutate(move |object, review: &Review<T>| review.context.block_on(mutate(object, review)))
     }
 
     /// Also calls the validators and mutators of all custom resources when this label is set, changed or removed. Such
@@ -161,7 +166,7 @@ impl Webhooks {
         label: &str,
         mutate: impl AsyncFn(&mut P, &Review<P>) -> Result<(), BoxError> + Send + Sync + 'static,
     ) -> Self {
-        self.mutate_pods(label, move |pod, review: &Review<P>| review.block_on(mutate(pod, review)))
+        self.mutate_pods(label, move |pod, review: &Review<P>| review.context.block_on(mutate(pod, review)))
     }
 
     /// Looks for the label of [`mutate_pods`](Self::mutate_pods) on a Pod's namespace instead of the Pod. A Pod there
@@ -186,34 +191,45 @@ impl Webhooks {
         self
     }
 
-    /// Keeps every served version of the operator's CRDs readable. Call it from the first release, which a rollback may start.
+    /// Turns off the guard that keeps every served version of the operator's CRDs readable. The manifests then have no
+    /// ClusterRole with `get` on those CRDs.
     ///
-    /// - A starting server stays unready while a CRD names its Service, and serves or has stored a version that it cannot
-    ///   convert. For that, its manifests have a ClusterRole with `get` on those CRDs. If the first read of a CRD
-    ///   fails or takes 4 s, the server starts with a warning. A server that has found such a version reads the CRD
-    ///   every 2 s, and stays unready through failed reads.
-    /// - Validation refuses an object that some served version cannot hold. Without this, it does so only for the storage
-    ///   version, that of the converter's type, and the one that kubectl and the namespace controller prefer.
-    ///
-    /// Like the API server, validation prunes and defaults the object by the storage version's schema before it
-    /// converts the object for a reader, and checks the labels and annotations of the result. A failure that only the
-    /// pruning causes is a warning, because the installed CRD may be newer and keep the field. For the same reason, the
-    /// object must convert without pruning too. A failure that only the defaults, labels or annotations cause is a
-    /// refusal for the request's own version, and a warning for another.
-    ///
-    /// For the status, and for a write that is not in the storage version, validation takes the defaults from the CRD
-    /// that is compiled into this server. If the installed CRD lacks one of those defaults, validation can admit an
-    /// object that the API server stores but cannot convert.
-    pub fn guard_versions(mut self) -> Self {
-        self.guards_versions = true;
+    /// - With the guard, a starting server stays unready while a CRD names its Service, and serves or has stored a version
+    ///   that the server cannot convert. Without it, a rollback to that server fails every read that needs the converter.
+    /// - With the guard, admission refuses an object that some served version cannot hold. Without it, only these versions
+    ///   count: the request's, the storage version, that of the converter's type, and the one that kubectl prefers.
+    #[doc(alias = "guard_versions")]
+    pub fn without_version_guard(mut self) -> Self {
+        self.is_unguarded = true;
         self
     }
 
     /// Converts between `version` of the CRD and the version of `T`. `up` converts to that of `T`, and `down` from it.
     ///
     /// Both edit the whole object as JSON, and the library sets `apiVersion`. Any field can be missing, even the spec, because
-    /// server-side apply converts parts of objects. An error fails every list that has the object, so give the kind a
-    /// [validator](Self::validate), which keeps such objects out.
+    /// server-side apply converts parts of objects. An error fails every list that has the object.
+    ///
+    /// # What admission refuses
+    ///
+    /// After the validators, if there are any, a new object or a changed spec takes the way to storage and back: it is
+    /// converted to the storage version, pruned and defaulted by that schema, and converted to each served version.
+    ///
+    /// **A field that does not come back** in the request's version is refused, also if a list comes back shorter. These
+    /// do not count as lost:
+    ///
+    /// - a changed value, another order of a list, or a removed duplicate;
+    /// - `null`, an empty list or object, and the field's default, or without a default `false`, `0` and `""`;
+    /// - a field that the old object loses too;
+    /// - a field that the installed CRD keeps, because it is newer than the CRD that is compiled into this server.
+    ///
+    /// **An object that does not convert** is refused, unless the old object does not either. In two cases the failure is
+    /// not certain, and the user gets a warning:
+    ///
+    /// - Only the pruning causes it, and the installed CRD keeps the field or cannot be read.
+    /// - Only the defaults, labels or annotations cause it, in another version than the request's.
+    ///
+    /// For the status, and for a write that is not in the storage version, the defaults are those of the compiled CRD. If
+    /// the installed CRD lacks one of them, an object can be stored that does not convert.
     ///
     /// # Panics
     ///
@@ -231,15 +247,37 @@ impl Webhooks {
             !conflicts && version != hub.version,
             "each other version of {hub} needs one converter, to the same type"
         );
-        self.converters.push(Converter { hub, version: version.into(), up: Arc::new(up), down: Arc::new(down) });
+        self.converters.push(Converter {
+            hub,
+            version: version.into(),
+            up: Arc::new(up),
+            down: Arc::new(down),
+            is_implicit: false,
+        });
         self
     }
 
     /// Grants the webhooks' ServiceAccount a permission, for [`Review::get`] or [`Review::client`].
-    /// Otherwise it may only read the operator's CRDs.
+    /// Otherwise it may only read the operator's CRDs, and the validated kinds that have the subresource `scale`.
     pub fn need(mut self, need: Need) -> Self {
         self.needs.push(need);
         self
+    }
+
+    /// The kinds whose writes are validated, with repeats. Those with a converter are, even without a validator.
+    pub(crate) fn validated_kinds(&self) -> impl Iterator<Item = &Resource> {
+        let converted = self.converters.iter().filter(|it| !it.is_implicit).map(|it| &it.hub);
+        self.admissions.iter().filter(|it| it.stage == Stage::Validate).map(|it| &it.resource).chain(converted)
+    }
+
+    /// The kinds that the API server sends to `stage`, with repeats.
+    pub(crate) fn kinds(&self, stage: Stage) -> Vec<&Resource> {
+        match stage {
+            Stage::Validate => self.validated_kinds().collect(),
+            Stage::Mutate | Stage::MutatePods => {
+                self.admissions.iter().filter(|it| it.stage == stage).map(|it| &it.resource).collect()
+            }
+        }
     }
 
     fn add<T: Object>(mut self, stage: Stage, function: Function) -> Self {
@@ -272,9 +310,6 @@ fn mutator<T: Object + Serialize>(
 }
 
 /// The status is the operator's, so one that does not fit must not refuse a user's edit.
-fn decode_custom<T: Object>(
-    json: &[u8],
-    resource: &informer_core::Resource,
-) -> Result<T, informer_core::object::DecodeError> {
+fn decode_custom<T: Object>(json: &[u8], resource: &Resource) -> Result<T, informer_core::object::DecodeError> {
     decode_parent(json, resource, Misfits::Ignore)
 }

@@ -6,6 +6,7 @@ fn only_the_changes_reach_the_object_and_its_patch() {
     let cases = json!({
         "zero values and unknown fields": [{"x": 1}, {"n": 0, "o": null}, {"n": 0, "o": "set"}, {"x": 1, "o": "set"}],
         "a missing parent": [{}, {"p": {"n": 0}}, {"p": {"n": 0, "a/b": 1}}, {"p": {"a/b": 1}}],
+        "a removed null": [{"o": null}, {"o": null}, {}, {}],
         "a removal": [{"x": null, "o": 1}, {"o": 1}, {"o": null}, {"x": null}],
         "a new value with a None": [{}, {}, {"l": [{"a": 1, "b": null}]}, {"l": [{"a": 1}]}],
         "an insertion before a changed element": [
@@ -54,41 +55,45 @@ fn only_the_changes_reach_the_object_and_its_patch() {
 }
 
 #[test]
-fn tie_names_the_unknown_fields_that_it_decides() {
+fn unknown_field_is_at_risk_unless_position_and_content_confirm_its_item() {
     let two = json!([{"name": "a", "k": 1, "x": 1, "y": 0}, {"name": "a", "k": 2, "x": 2, "y": 0}]);
     let typed = json!([{"name": "a", "k": 1}, {"name": "a", "k": 2}]);
     let edited = json!([{"name": "a", "k": 3}, {"name": "a", "k": 4}]);
     let shifted = json!([{"name": "new"}, edited[0], edited[1]]);
     let copies = json!([{"k": 1, "x": 1}, {"k": 1, "x": 2}]);
     let cases = json!({
-        "two edits and an insertion": [two, typed, shifted, ["[].x"]],
-        "two edits in place": [two, typed, edited, []],
-        "the images of containers whose type has no name": [
-            [{"name": "a", "image": "a"}, {"name": "b", "image": "b"}], [{"image": "a"}, {"image": "b"}],
-            [{"image": "mirror/a"}, {"image": "mirror/b"}], [],
+        "two edits and an insertion": [two, typed, shifted, "[].x"],
+        "two edits in place that leave nothing to tell the items apart": [two, typed, edited, "[].x"],
+        "two edits in place that keep what tells the items apart": [
+            two, typed, [{"name": "a", "k": 1, "v": 1}, {"name": "a", "k": 2, "v": 1}], null,
         ],
-        "an edit and a removal": [two, typed, [edited[0]], ["[].x"]],
-        "an edit and a new item of its name": [[two[0]], [typed[0]], edited, ["[].x", "[].y"]],
-        "one edit": [two, typed, [typed[1], edited[0]], []],
-        "edits that keep what tells the items apart": [
-            two, typed, [{"name": "a", "k": 2, "v": 1}, {"name": "a", "k": 1, "v": 1}], [],
+        "an edit of the only value": [[{"name": "a", "image": "a"}], [{"image": "a"}], [{"image": "b"}], "[].name"],
+        "an addition to items without values": [[{"x": 1}, {"x": 2}], [{}, {}], [{"k": 1}, {"k": 1}], null],
+        "an edit and a removal": [two, typed, [edited[0]], "[].x"],
+        "an edit and a new item of its name": [[two[0]], [typed[0]], edited, "[].x"],
+        "one edit": [two, typed, [edited[0], typed[1]], null],
+        "a swap": [two, typed, [typed[1], typed[0]], "[].x"],
+        "a removal of the first item": [two, typed, [typed[1]], "[].x"],
+        "a removal of the last item": [two, typed, [typed[0]], null],
+        "a removal of all items": [two, typed, [], null],
+        "no unknown fields": [typed, typed, shifted, null],
+        "a move of only the items without unknown fields": [
+            [two[0], {"k": 5}], [typed[0], {"k": 5}], [typed[0], {"n": 1}, {"k": 5}], null,
         ],
-        "a field that the type skips when serializing": [
-            [{"name": "a", "k": 1, "readOnly": false}, typed[1]], typed, shifted, ["[].readOnly"],
-        ],
-        "no unknown fields": [typed, typed, shifted, []],
-        "equal unknown fields": [[two[0], {"name": "a", "k": 2, "x": 1, "y": 0, "z": null}], typed, shifted, []],
-        "a removed copy": [copies, [{"k": 1}, {"k": 1}], [{"k": 1}], ["[].x"]],
-        "a copy that a set drops": [copies, [{"k": 1}], [{"k": 1}, {"k": 2}], ["[].x"]],
-        "an insertion before copies": [copies, [{"k": 1}, {"k": 1}], [{"k": 0}, {"k": 1}, {"k": 1}], []],
-        "the same edit of all copies": [copies, [{"k": 1}, {"k": 1}], [{"k": 2}, {"k": 2}], []],
+        "equal unknown fields": [[two[0], {"name": "a", "k": 2, "x": 1, "y": 0, "z": null}], typed, edited, null],
+        "a removed copy": [copies, [{"k": 1}, {"k": 1}], [{"k": 1}], "[].x"],
+        "a copy that a set drops": [copies, [{"k": 1}], [{"k": 1}, {"k": 2}], "[].x"],
         "a nested field": [
             [{"l": [copies[0]]}, {"l": [copies[1]]}], [{"l": [{"k": 1}]}, {"l": [{"k": 1}]}], [{"l": [{"k": 1}]}],
-            ["[].l[].x"],
+            "[].l[].x",
         ],
+        "a renamed key of a map": [{"a": copies[0]}, {"a": {"k": 1}}, {"b": {"k": 1}}, "a.x"],
+        "a removed key and another new one": [{"a": copies[0]}, {"a": {"k": 1}}, {"b": {"k": 2}}, null],
     });
     for (case, values) in cases.as_object().unwrap() {
         let [sent, before, after] = [0, 1, 2].map(|at| to_raw_value(&values[at]).unwrap());
-        assert_eq!(json!(merge(&sent, &before, &after, &|_| None).unwrap().tied_fields), values[3], "{case}");
+        let risk = merge(&sent, &before, &after, &|_| Some(Value::Null)).unwrap().risk;
+        let field = risk.map(|(Risk::UnknownField(field) | Risk::HiddenNull(field))| field.to_string());
+        assert_eq!(json!(field), values[3], "{case}");
     }
 }

@@ -37,7 +37,7 @@ async fn reconcile(queue: Obj<Queue>, cx: Context<Queue>) -> Result<End, Reconci
 const FINALIZER: &str = "example.com/queue";
 
 fn first() -> Operator {
-    let webhooks = Webhooks::new().guard_versions().validate(|queue: &Queue, _: &Review<Queue>| {
+    let webhooks = Webhooks::new().validate(|queue: &Queue, _: &Review<Queue>| {
         let mut errors = FieldErrors::new();
         if queue.spec.size < 0 {
             errors.add("spec.size", "is negative");
@@ -57,13 +57,13 @@ fn later(release: u8) -> Operator {
         }
     } else if release == 6 {
         crd.spec.conversion = Some(CustomResourceConversion { strategy: "None".into(), webhook: None });
-        webhooks = Webhooks::new().guard_versions().validate(|_: &queues::Queue, _: &Review<queues::Queue>| Ok(()));
+        webhooks = Webhooks::new().validate(|_: &queues::Queue, _: &Review<queues::Queue>| Ok(()));
     } else if release >= 4 {
         crd = queues::Queue::crd();
         webhooks = Webhooks::new().mutate_pods("example.com/inject", queues::add_sidecar);
     }
-    if release == 4 {
-        webhooks = webhooks.guard_versions();
+    if release == 5 {
+        webhooks = webhooks.without_version_guard();
     }
     let operator = Operator::new("queue-operator", &format!("{release}.0.0")).crd(crd).webhooks(webhooks);
     operator.controller(|it| it.manages_kind::<ConfigMap>().reconcile(queues::reconcile).finalizer(FINALIZER, clean_up))

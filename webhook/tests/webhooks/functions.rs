@@ -40,6 +40,18 @@ fn undecodable_object_is_refused_without_its_value_and_can_be_repaired() {
     assert_eq!(webhooks().admit(&labelled, Some(&broken)).unwrap().object, labelled);
 }
 
+#[test]
+fn object_that_does_not_fit_the_mutator_is_refused_unless_the_old_one_does_not_either() {
+    let webhooks = Webhooks::new().mutate(|_: &mut Queue, _: &Review<Queue>| Ok(()));
+    let [fitting, misfit, other_misfit] =
+        [json!("t"), json!(1), json!(2)].map(|topic| queue("v1", json!({"topic": topic})));
+    for old in [None, Some(&fitting)] {
+        let error = webhooks.admit(&misfit, old).unwrap_err().to_string();
+        assert!(error.starts_with("the operator cannot read this Queue: spec.topic"), "{error}");
+    }
+    assert!(webhooks.admit(&other_misfit, Some(&misfit)).unwrap().warnings[0].starts_with("the mutator was skipped"));
+}
+
 #[tokio::test]
 async fn async_functions_run_in_order_before_the_validators() {
     let append = |suffix| {

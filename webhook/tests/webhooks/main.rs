@@ -3,8 +3,10 @@
 
 mod functions;
 mod helm;
+mod losses;
 mod manifests;
 mod monitoring;
+mod nulls;
 mod numbers;
 mod options;
 mod patches;
@@ -13,6 +15,7 @@ mod process;
 #[allow(dead_code, reason = "its main")]
 mod queues;
 mod real;
+mod scale;
 #[path = "../node/site.rs"]
 #[allow(dead_code, reason = "what only the node needs")]
 mod site;
@@ -21,6 +24,7 @@ mod startup;
 mod stored;
 mod tls;
 
+use informer_testkit::Cluster;
 use informer_tokio::prelude::*;
 use serde_json::{Value, json};
 use std::process::Command;
@@ -49,6 +53,26 @@ fn pod(inject: &str) -> Value {
         "apiVersion": "v1", "kind": "Pod", "metadata": {"name": inject, "labels": {"example.com/inject": inject}},
         "spec": {"containers": [{"name": "main", "image": "web"}]},
     })
+}
+
+/// Runs kubectl with the words of `line`, and returns its warnings or its error.
+fn kubectl(cluster: &Cluster, line: &str, input: &str) -> Result<String, String> {
+    let folder = tempfile::tempdir().unwrap();
+    std::fs::write(folder.path().join("input"), input).unwrap();
+    let mut command = Command::new("kubectl");
+    command
+        .args(line.split(' '))
+        .arg("--cache-dir")
+        .arg(folder.path())
+        .arg("--kubeconfig")
+        .arg(cluster.kubeconfig().unwrap());
+    let output = command.stdin(std::fs::File::open(folder.path().join("input")).unwrap()).output().unwrap();
+    let stderr = String::from_utf8(output.stderr).unwrap();
+    if output.status.success() { Ok(stderr) } else { Err(stderr) }
+}
+
+fn create_with_kubectl(cluster: &Cluster, object: &Value) -> Result<String, String> {
+    kubectl(cluster, "create --validate=false -f -", &object.to_string())
 }
 
 /// `cargo test` builds the examples, unless it is given `--test`. Arguments may follow the name.

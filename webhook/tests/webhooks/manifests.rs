@@ -123,14 +123,3 @@ fn notes_name_a_pod_mutator_without_namespaces_and_omitted_roles() {
     let usual = with("--image i --watch-namespace ops,shop");
     assert_eq!(usual, "note: without --webhook-ca, reading a Queue needs cert-manager\n");
 }
-
-#[test]
-fn note_advises_a_validator_for_a_converted_kind() {
-    if std::env::var_os("INFORMER_TEST_CHILD").is_some() {
-        let unvalidated = Webhooks::new().convert::<Queue>("v1beta1", |_| Ok(()), |_| Ok(()));
-        manifests(&operator().webhooks(unvalidated), &options()).unwrap();
-        return;
-    }
-    let mut test = Command::new(std::env::current_exe().unwrap());
-    assert!(notes(test.arg("note_advises").env("INFORMER_TEST_CHILD", "1")).contains("add Webhooks::validate"));
-}

@@ -1,17 +1,16 @@
-//! The patched object decodes to what the mutator has left, and unknown fields stay with their item.
+//! The patched object decodes to what the mutator has left, and unknown fields stay with their item or it is refused.
 
-use crate::{pod, queue};
+use crate::{create_with_kubectl, pod, queue};
 use informer_testkit::Cluster;
 use informer_tokio::prelude::*;
 use informer_webhook::{Review, Webhooks, WithWebhooks, install};
 use k8s_openapi::api::core::v1::{Pod, VolumeMount};
-use proptest::prelude::{Strategy, any, prop_assert_eq, proptest};
+use proptest::prelude::{Strategy, any, prop_assert, prop_assert_eq, proptest};
 use proptest::{collection::vec, option};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::collections::{BTreeSet, HashSet};
 use std::net::Ipv6Addr;
-use std::process::Command;
 
 #[derive(Deserialize, Serialize)]
 struct Firewall {
@@ -91,7 +90,7 @@ fn edited<C: IntoIterator<Item = Rule> + FromIterator<Rule>>(rules: C, edits: &[
 }
 
 /// Returns the patched spec, once it has decoded to what `mutate` made of it.
-fn patched(sent: Value, mutate: impl FnOnce(&mut Spec)) -> Value {
+fn patched(sent: Value, mutate: impl FnOnce(&mut Spec)) -> Result<Value, String> {
     let mut left = Spec::deserialize(&sent).unwrap();
     mutate(&mut left);
     let expected = left.clone();
@@ -99,12 +98,12 @@ fn patched(sent: Value, mutate: impl FnOnce(&mut Spec)) -> Value {
         firewall.spec = left.clone();
         Ok(())
     });
-    let spec = webhooks.admit(&queue("v1", sent), None).unwrap().object["spec"].take();
+    let spec = webhooks.admit(&queue("v1", sent), None).map_err(|error| error.to_string())?.object["spec"].take();
     assert_eq!(Spec::deserialize(&spec).unwrap(), expected);
-    spec
+    Ok(spec)
 }
 
-fn with_edits(rules: &[Value], edits: &[(usize, Edit)]) -> Value {
+fn with_edits(rules: &[Value], edits: &[(usize, Edit)]) -> Result<Value, String> {
     patched(json!({"list": rules, "sorted": rules, "hashed": rules}), |spec| {
         spec.list = edited(spec.list.clone(), edits);
         spec.sorted = edited(spec.sorted.clone(), edits);
@@ -121,23 +120,29 @@ proptest! {
         rules in rules(),
         edits in edits(vec![Edit::Remove, Edit::Reweigh(1), Edit::MoveToFront, Edit::Insert, Edit::AddZone(0), Edit::Rename]),
     ) {
-        with_edits(&rules, &edits);
+        with_edits(&rules, &edits).unwrap();
     }
 
     /// Each item has its own port, since nothing can tell which of two equal items was removed.
     #[test]
-    fn unknown_fields_stay_with_their_item(
+    fn unknown_fields_stay_with_their_item_or_the_edit_is_refused(
         mut rules in rules(),
-        edits in edits(vec![Edit::Remove, Edit::Reweigh(7), Edit::MoveToFront, Edit::Insert]),
+        edits in edits(vec![Edit::Remove, Edit::Reweigh(7), Edit::MoveToFront, Edit::Insert, Edit::Rename]),
     ) {
         for (port, rule) in rules.iter_mut().enumerate() {
             rule["port"] = port.into();
             rule["unknown"] = port.into();
         }
-        let spec = with_edits(&rules, &edits);
-        for rule in ["list", "sorted", "hashed"].into_iter().flat_map(|name| spec[name].as_array().unwrap()) {
-            if rule["port"] != NEW_PORT {
-                prop_assert_eq!(&rule["unknown"], &rule["port"], "{}", spec);
+        let list = patched(json!({"list": rules}), |spec| spec.list = edited(spec.list.clone(), &edits));
+        let sorted = patched(json!({"sorted": rules}), |spec| spec.sorted = edited(spec.sorted.clone(), &edits));
+        for (name, result) in [("list", list), ("sorted", sorted)] {
+            match result {
+                Err(error) => prop_assert!(error.contains(&format!("spec.{name}[].unknown")), "{}", error),
+                Ok(spec) => {
+                    for rule in spec[name].as_array().unwrap().iter().filter(|rule| rule["port"] != NEW_PORT) {
+                        prop_assert_eq!(&rule["unknown"], &rule["port"], "{}", spec);
+                    }
+                }
             }
         }
     }
@@ -145,26 +150,37 @@ proptest! {
 
 #[test]
 fn normalised_values_are_rewritten_only_where_their_order_is_lost() {
-    let rules = json!([{"port": 1, "address": "::B", "unknown": 1}, {"port": 1, "address": "::A", "unknown": 2}]);
-    assert_eq!(patched(json!({"list": rules}), |spec| drop(spec.list.remove(0)))["list"], json!([rules[1]]));
-    assert_eq!(patched(json!({"sorted": rules}), |spec| drop(spec.sorted.pop_first()))["sorted"][0]["address"], "::b");
+    let mut rules = json!([{"port": 1, "address": "::B"}, {"port": 1, "address": "::A"}]);
+    assert_eq!(patched(json!({"list": rules}), |spec| drop(spec.list.remove(0))).unwrap()["list"], json!([rules[1]]));
+    let keep_one = |rules: &Value| patched(json!({"sorted": rules}), |spec| drop(spec.sorted.pop_last()));
+    assert_eq!(keep_one(&rules).unwrap()["sorted"][0]["address"], "::a");
+    rules[0]["unknown"] = 1.into();
+    rules[1]["unknown"] = 2.into();
+    assert!(keep_one(&rules).unwrap_err().contains("spec.sorted[].unknown"));
 }
 
 #[test]
 fn edited_default_gets_its_required_members() {
-    assert_eq!(patched(json!({}), |spec| spec.fallback.weight = 1)["fallback"]["port"], 0);
+    assert_eq!(patched(json!({}), |spec| spec.fallback.weight = 1).unwrap()["fallback"]["port"], 0);
 }
 
 #[test]
-fn long_set_keeps_its_unknown_fields_when_every_item_moves_and_changes() {
+fn long_set_keeps_its_unknown_fields_when_every_item_changes() {
     let rules = Vec::from_iter((0..600).rev().map(|port| json!({"name": "a", "port": port, "unknown": port})));
     let spec = patched(json!({"sorted": rules}), |spec| {
-        spec.sorted = spec.sorted.iter().skip(100).map(|rule| Rule { weight: 1, ..rule.clone() }).collect();
+        spec.sorted = spec.sorted.iter().take(500).map(|rule| Rule { weight: 1, ..rule.clone() }).collect();
     });
-    assert!(spec["sorted"].as_array().unwrap().iter().all(|rule| rule["unknown"] == rule["port"]));
+    assert!(spec.unwrap()["sorted"].as_array().unwrap().iter().all(|rule| rule["unknown"] == rule["port"]));
 }
 
-/// A projection of Pod without `subPath`.
+#[test]
+fn item_with_unknown_fields_cannot_move_to_another_field() {
+    let move_last = |rule| patched(json!({"list": [rule]}), |spec| spec.sorted.extend(spec.list.pop()));
+    assert_eq!(move_last(json!({"port": 1})).unwrap()["sorted"][0]["port"], 1);
+    assert!(move_last(json!({"port": 1, "unknown": 1})).unwrap_err().contains("spec.list[].unknown"));
+}
+
+/// A projection of Pod without `subPath`, and without a volume's source.
 #[derive(Deserialize, Serialize)]
 struct Mounts {
     metadata: LossyObjectMeta,
@@ -175,6 +191,12 @@ impl_object!(Mounts, Resource::namespaced("", "v1", "pods", "Pod"), LossyObjectM
 #[derive(Deserialize, Serialize)]
 struct PodSpec {
     containers: Vec<Container>,
+    volumes: Vec<Volume>,
+}
+
+#[derive(Deserialize, Serialize)]
+struct Volume {
+    name: String,
 }
 
 #[derive(Deserialize, Serialize)]
@@ -188,86 +210,110 @@ struct Container {
 struct Mount {
     name: String,
     mount_path: String,
-    read_only: Option<bool>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    read_only: bool,
 }
 
-#[test]
-#[ignore = "needs a real API server"]
-fn slow_server_stores_the_right_item_of_a_set_and_of_two_mounts() {
-    let webhooks = Webhooks::new()
-        .mutate(|firewall: &mut Firewall, _: &Review<Firewall>| {
-            firewall.spec.sorted.retain(|rule| rule.port != 22);
-            Ok(())
-        })
-        .mutate_pods("example.com/inject", |pod: &mut Mounts, _: &Review<Mounts>| {
-            let mounts = &mut pod.spec.containers[0].volume_mounts;
-            mounts.remove(0);
-            mounts[0].read_only = Some(true);
-            Ok(())
-        });
+pub(crate) fn crd_with_any_spec() -> Value {
     let mut crd = json!(<crate::queues::Queue as kube::CustomResourceExt>::crd());
     crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"] =
         json!({"type": "object", "x-kubernetes-preserve-unknown-fields": true});
-    let cluster = Cluster::real().unwrap();
-    let _server = install(&cluster, &Operator::new("firewalls", "1").crd(crd).webhooks(webhooks)).unwrap();
-    cluster.apply(&queue("v1", json!({"sorted": [{"port": 443}, {"port": 22}]})).to_string()).unwrap();
-    assert_eq!(cluster.get("queues", "a").unwrap().unwrap()["spec"], json!({"sorted": [{"port": 443}]}));
-
-    let mut pod = pod("true");
-    pod["spec"]["volumes"] = json!([{"name": "data", "emptyDir": {}}]);
-    pod["spec"]["containers"][0]["volumeMounts"] =
-        json!(["a", "b"].map(|path| json!({"name": "data", "mountPath": format!("/{path}"), "subPath": path})));
-    cluster.apply(&pod.to_string()).unwrap();
-    assert_eq!(
-        cluster.get("pods", "true").unwrap().unwrap()["spec"]["containers"][0]["volumeMounts"][0],
-        json!({"name": "data", "mountPath": "/b", "subPath": "b", "readOnly": true})
-    );
+    crd
 }
-
-const TIE_WARNING: &str = "a field may now be on the wrong list item of this Pod; add it to the mutator's type: \
-    spec.containers[].volumeMounts[].subPath";
 
 fn pod_with_two_mounts() -> Value {
     let mut pod = pod("true");
-    pod["spec"]["volumes"] = json!([{"name": "data", "emptyDir": {}}, {"name": "cache", "emptyDir": {}}]);
+    pod["spec"]["volumes"] =
+        json!([{"name": "data", "persistentVolumeClaim": {"claimName": "db"}}, {"name": "cache", "emptyDir": {}}]);
     pod["spec"]["containers"][0]["volumeMounts"] =
         json!(["db", "logs"].map(|path| json!({"name": "data", "mountPath": format!("/{path}"), "subPath": path})));
     pod
 }
 
-fn moving_mounts() -> Webhooks {
-    Webhooks::new().mutate_pods("example.com/inject", |pod: &mut Mounts, _: &Review<Mounts>| {
-        let mounts = &mut pod.spec.containers[0].volume_mounts;
-        for mount in mounts.iter_mut() {
-            mount.mount_path.insert_str(0, "/mnt");
-        }
-        mounts.insert(0, Mount { name: "cache".into(), mount_path: "/cache".into(), read_only: None });
+fn editing_pods(edit: fn(&mut PodSpec)) -> Webhooks {
+    Webhooks::new().mutate_pods("example.com/inject", move |pod: &mut Mounts, _: &Review<Mounts>| {
+        edit(&mut pod.spec);
         Ok(())
     })
 }
 
-#[test]
-fn tie_between_two_mounts_warns_in_the_response_and_the_log() {
-    // `admit` has a thread of its own, so only a global subscriber gets its log.
-    let log = tempfile::NamedTempFile::new().unwrap();
-    tracing_subscriber::fmt().with_writer(log.reopen().unwrap()).with_max_level(tracing::Level::WARN).init();
-    assert_eq!(moving_mounts().admit(&pod_with_two_mounts(), None).unwrap().warnings, [TIE_WARNING]);
-    assert!(std::fs::read_to_string(&log).unwrap().contains(TIE_WARNING));
+fn rename_volume(spec: &mut PodSpec) {
+    spec.volumes[0].name = "renamed".into();
 }
 
-/// The manual states this limit.
+fn prefix_mounts(spec: &mut PodSpec) {
+    for mount in &mut spec.containers[0].volume_mounts {
+        mount.mount_path.insert_str(0, "/mnt");
+    }
+}
+
+fn insert_mount(spec: &mut PodSpec) {
+    spec.containers[0]
+        .volume_mounts
+        .insert(0, Mount { name: "cache".into(), mount_path: "/cache".into(), read_only: false });
+}
+
 #[test]
-fn item_that_is_edited_to_equal_another_takes_its_unknown_fields_without_a_warning() {
+fn edit_that_could_lose_or_misplace_an_unknown_field_is_refused() {
+    const CLAIM: &str = "spec.volumes[].persistentVolumeClaim";
+    const SUB_PATH: &str = "spec.containers[].volumeMounts[].subPath";
+    let check = |pod: &Value, field: &str, edit: fn(&mut PodSpec)| {
+        let error = editing_pods(edit).admit(pod, None).unwrap_err().to_string();
+        assert!(error.starts_with(&format!("the mutator could lose or misplace {field} of this Pod")), "{error}");
+    };
     let mut pod = pod_with_two_mounts();
+    check(&pod, CLAIM, rename_volume);
+    check(&pod, "spec.volumes[].emptyDir", |spec| spec.volumes.swap(0, 1));
+    check(&pod, SUB_PATH, prefix_mounts);
+    check(&pod, SUB_PATH, insert_mount);
+
+    // The first mount becomes equal to the old second one.
     pod["spec"]["containers"][0]["volumeMounts"][1]["mountPath"] = "/mnt/db".into();
-    let admitted = moving_mounts().admit(&pod, None).unwrap();
-    let edited = &admitted.object["spec"]["containers"][0]["volumeMounts"][1];
-    assert_eq!(*edited, json!({"name": "data", "mountPath": "/mnt/db", "subPath": "logs"}));
-    assert_eq!(admitted.warnings, [""; 0]);
+    check(&pod, SUB_PATH, prefix_mounts);
+
+    // This looks like an insertion in front.
+    pod["spec"]["volumes"].as_array_mut().unwrap().pop();
+    check(&pod, CLAIM, |spec| {
+        rename_volume(spec);
+        spec.volumes.push(Volume { name: "data".into() });
+    });
 }
 
 #[test]
-fn tie_is_harmless_if_the_type_has_every_field() {
+fn items_with_unknown_fields_can_be_appended_to_edited_in_place_and_truncated() {
+    let mut pod = pod_with_two_mounts();
+    let webhooks = editing_pods(|spec| {
+        spec.volumes.pop();
+        let mounts = &mut spec.containers[0].volume_mounts;
+        for mount in mounts.iter_mut() {
+            mount.read_only = true;
+        }
+        mounts.push(Mount { name: "data".into(), mount_path: "/all".into(), read_only: false });
+    });
+    let admitted = webhooks.admit(&pod, None).unwrap();
+    pod["spec"]["volumes"].as_array_mut().unwrap().pop();
+    pod["spec"]["containers"][0]["volumeMounts"] = json!([
+        {"name": "data", "mountPath": "/db", "subPath": "db", "readOnly": true},
+        {"name": "data", "mountPath": "/logs", "subPath": "logs", "readOnly": true},
+        {"name": "data", "mountPath": "/all"},
+    ]);
+    assert_eq!((admitted.object, admitted.warnings), (pod, Vec::new()));
+}
+
+#[test]
+fn field_that_the_type_skips_when_serializing_is_not_unknown() {
+    let mut pod = pod_with_two_mounts();
+    let mount = json!({"name": "data", "mountPath": "/db", "readOnly": false, "none": null, "empty": []});
+    pod["spec"]["containers"][0]["volumeMounts"] = json!([mount]);
+    let admitted = editing_pods(insert_mount).admit(&pod, None).unwrap().object;
+    assert_eq!(
+        admitted["spec"]["containers"][0]["volumeMounts"],
+        json!([{"name": "cache", "mountPath": "/cache"}, mount])
+    );
+}
+
+#[test]
+fn any_edit_is_admitted_if_the_type_has_every_field() {
     let webhooks = Webhooks::new().mutate_pods("example.com/inject", |pod: &mut Pod, _: &Review<Pod>| {
         let mounts = pod.spec.as_mut().unwrap().containers[0].volume_mounts.as_mut().unwrap();
         for mount in mounts.iter_mut() {
@@ -288,14 +334,19 @@ fn tie_is_harmless_if_the_type_has_every_field() {
 
 #[test]
 #[ignore = "needs a real API server and kubectl"]
-fn slow_kubectl_shows_the_warning_of_a_tie() {
+fn slow_server_stores_the_right_item_of_a_set_and_kubectl_shows_the_refusal_of_a_rename() {
+    let webhooks = editing_pods(rename_volume).mutate(|firewall: &mut Firewall, _: &Review<Firewall>| {
+        firewall.spec.sorted.retain(|rule| rule.port != 22);
+        Ok(())
+    });
     let cluster = Cluster::real().unwrap();
-    let _server = install(&cluster, &Operator::new("mounts", "1").webhooks(moving_mounts())).unwrap();
-    let folder = tempfile::tempdir().unwrap();
-    std::fs::write(folder.path().join("pod.json"), pod_with_two_mounts().to_string()).unwrap();
-    let mut kubectl = Command::new("kubectl");
-    kubectl.args(["create", "-f", "pod.json", "--cache-dir", ".", "--kubeconfig"]).arg(cluster.kubeconfig().unwrap());
-    let output = kubectl.current_dir(&folder).output().unwrap();
-    let stderr = String::from_utf8(output.stderr).unwrap();
-    assert!(output.status.success() && stderr.contains(&format!("Warning: {TIE_WARNING}\n")), "{stderr}");
+    let _server =
+        install(&cluster, &Operator::new("firewalls", "1").crd(crd_with_any_spec()).webhooks(webhooks)).unwrap();
+    cluster.apply(&queue("v1", json!({"sorted": [{"port": 443}, {"port": 22}]})).to_string()).unwrap();
+    assert_eq!(cluster.get("queues", "a").unwrap().unwrap()["spec"], json!({"sorted": [{"port": 443}]}));
+
+    let mut pod = pod_with_two_mounts();
+    pod["spec"]["containers"][0]["volumeMounts"] = json!([{"name": "cache", "mountPath": "/cache"}]);
+    let error = create_with_kubectl(&cluster, &pod).unwrap_err();
+    assert!(error.contains("could lose or misplace spec.volumes[].persistentVolumeClaim of this Pod"), "{error}");
 }

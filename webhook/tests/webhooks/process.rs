@@ -4,7 +4,7 @@ use crate::{example, queue};
 use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::time_provider::TimeProvider;
 use rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
-use serde_json::json;
+use serde_json::{Value, json};
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::path::Path;
@@ -112,6 +112,38 @@ fn bad_requests_are_refused_and_quote_no_value() {
         assert!(response.contains(expected) && !response.contains("secret"), "{response}");
     }
     assert!(served.admits() && !served.process.log().contains("secret"));
+}
+
+#[test]
+fn refusal_without_a_review_is_a_status() {
+    let served = Served::start();
+    for (response, code) in [
+        (served.post("/validate", ""), 400),
+        (served.send("POST /mutate HTTP/1.1\r\nContent-Length: 9\r\n\r\n"), 408),
+        (served.post("/validate", &" ".repeat(8 << 20)), 413),
+    ] {
+        let (head, body) = response.split_once("\r\n\r\n").unwrap();
+        let mut status: Value = serde_json::from_str(body).unwrap();
+        assert!(head.contains("content-type: application/json") && status["message"].take().is_string(), "{response}");
+        assert_eq!(
+            status,
+            json!({"apiVersion": "v1", "kind": "Status", "status": "Failure", "code": code, "message": null})
+        );
+    }
+}
+
+#[test]
+fn conversion_refuses_an_object_that_no_api_server_can_store() {
+    let served = Served::start();
+    let convert = |topic: usize, managed_fields: usize| {
+        let mut object = queue("v1", json!({"topic": "t".repeat(topic)}));
+        object["metadata"]["managedFields"] = json!([{"manager": "m".repeat(managed_fields)}]);
+        let request = json!({"uid": "u", "desiredAPIVersion": "example.com/v1beta1", "objects": [object, object]});
+        let response = served.post("/convert", &json!({"request": request}).to_string());
+        serde_json::from_str::<Value>(response.split_once("\r\n\r\n").unwrap().1).unwrap()["response"]["result"].take()
+    };
+    assert_eq!(convert(3 << 20, 0)["message"], "the object exceeds the API server's limit of 3 MiB");
+    assert_eq!(convert((3 << 20) - 200, 1 << 20)["status"], "Success");
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! The webhooks behind a real API server.
 
 use crate::queues::{crd, operator, webhooks};
-use crate::{Queue, pod, queue};
+use crate::{Queue, create_with_kubectl, kubectl, pod, queue};
 use informer_testkit::Cluster;
 use informer_tokio::prelude::*;
 use informer_webhook::{Review, Webhooks, WithWebhooks, install, move_field};
@@ -77,6 +77,58 @@ fn functions_read_with_their_own_permissions_and_a_panic_or_hang_fails_one_reque
     create("new").unwrap();
 }
 
+#[test]
+#[ignore = "needs a real API server and kubectl"]
+fn object_that_does_not_fit_the_mutator_is_refused_and_a_stored_one_is_repaired_or_deleted() {
+    let cluster = Cluster::real().unwrap();
+    let crd = crate::patches::crd_with_any_spec();
+    cluster.apply(&crd.to_string()).unwrap();
+    let misfit = |name: &str| {
+        let mut object = queue("v1", json!({"topic": 1}));
+        object["metadata"] = json!({"name": name, "finalizers": ["example.com/hold"]});
+        object
+    };
+    for name in ["repaired", "deleted"] {
+        cluster.apply(&misfit(name).to_string()).unwrap();
+    }
+    let webhooks = Webhooks::new().mutate(|queue: &mut Queue, _: &Review<Queue>| {
+        queue.spec.topic.make_ascii_lowercase();
+        Ok(())
+    });
+    let _server = install(&cluster, &Operator::new("queue-operator", "1").crd(crd).webhooks(webhooks)).unwrap();
+
+    let error = create_with_kubectl(&cluster, &misfit("new")).unwrap_err();
+    assert!(error.contains("the operator cannot read this Queue: spec.topic"), "{error}");
+    cluster.patch(QUEUES, "repaired", &json!({"spec": {"topic": "ORDERS"}})).unwrap();
+    assert_eq!(cluster.get(QUEUES, "repaired").unwrap().unwrap()["spec"]["topic"], "orders");
+    kubectl(&cluster, "delete queue deleted --wait=false", "").unwrap();
+    cluster.patch(QUEUES, "deleted", &json!({"metadata": {"finalizers": null}, "spec": {"size": 1}})).unwrap();
+    assert_eq!(cluster.get(QUEUES, "deleted").unwrap(), None);
+}
+
+#[test]
+#[ignore = "needs a real API server and kubectl"]
+fn kubectl_shows_why_the_server_has_refused_a_request_without_a_review() {
+    let cluster = Cluster::real().unwrap();
+    let _server = install(&cluster, &operator().webhooks(webhooks())).unwrap();
+    // Each `<` takes six bytes in the API server's JSON.
+    let large = queue("v1beta1", json!({"subject": "<".repeat(2 << 20), "size": 1})).to_string();
+    let path = "/apis/example.com/v1beta1/namespaces/default/queues";
+    let error = kubectl(&cluster, &format!("create --raw {path} -f -"), &large).unwrap_err();
+    assert!(error.contains("the body exceeds 7 MiB"), "{error}");
+
+    // The converter gets a review of the wrong kind at the path for validators.
+    create_with_kubectl(&cluster, &queue("v1beta1", json!({"subject": "orders", "size": 1}))).unwrap();
+    let mut conversion =
+        cluster.get("customresourcedefinitions", "queues.example.com").unwrap().unwrap()["spec"]["conversion"].take();
+    let url = &mut conversion["webhook"]["clientConfig"]["url"];
+    *url = url.as_str().unwrap().replace("/convert", "/validate").into();
+    let patch = json!({"spec": {"conversion": conversion}});
+    kubectl(&cluster, &format!("patch crd queues.example.com --type merge -p {patch}"), "").unwrap();
+    let error = eventually("a failed read", || kubectl(&cluster, "get queue a", "").err().ok_or(String::from("none")));
+    assert!(error.contains("the body is not an AdmissionReview"), "{error}");
+}
+
 /// Neither direction converts a topic that starts with `@` while `is_strict`, and both lose the retry topic.
 fn strict_webhooks(is_strict: &Arc<AtomicBool>) -> Webhooks {
     let convert = |from, to| {
@@ -99,8 +151,8 @@ fn strict_webhooks(is_strict: &Arc<AtomicBool>) -> Webhooks {
 fn admit_has_no_crd_and_only_warns_of_an_unconvertible_object() {
     let webhooks = strict_webhooks(&Arc::new(true.into()));
     let object = queue("v1", json!({"topic": "@daily"}));
-    assert!(webhooks.admit(&object, None).unwrap().warnings.is_empty());
-    let admitted = webhooks.guard_versions().admit(&object, None).unwrap();
+    assert!(webhooks.clone().without_version_guard().admit(&object, None).unwrap().warnings.is_empty());
+    let admitted = webhooks.admit(&object, None).unwrap();
     assert_eq!(admitted.warnings, ["this Queue cannot be converted to v1beta1: no macros"]);
 }
 
@@ -112,7 +164,7 @@ fn slow_unconvertible_object_is_refused_unless_the_old_one_is_too_and_can_be_cor
     let serve = |operator: Operator| {
         // `install` waits until each version can be listed.
         is_strict.store(false, SeqCst);
-        let server = install(&cluster, &operator.webhooks(strict_webhooks(&is_strict).guard_versions())).unwrap();
+        let server = install(&cluster, &operator.webhooks(strict_webhooks(&is_strict))).unwrap();
         is_strict.store(true, SeqCst);
         server
     };
@@ -149,7 +201,7 @@ fn slow_unconvertible_object_is_refused_unless_the_old_one_is_too_and_can_be_cor
 
 #[test]
 #[ignore = "needs a real API server"]
-fn slow_by_default_only_the_preferred_of_the_other_versions_must_hold_an_object() {
+fn slow_without_the_guard_only_the_preferred_of_the_other_versions_must_hold_an_object() {
     for (other, is_refused) in [("v1beta1", false), ("v2alpha1", false), ("v1preview1", false), ("v2", true)] {
         let mut definition = crd();
         for version in &mut definition.spec.versions {
@@ -163,8 +215,7 @@ fn slow_by_default_only_the_preferred_of_the_other_versions_must_hold_an_object(
             false => move_field(object, "/spec/topic", "/spec/subject"),
         };
         let up = |object: &mut Value| move_field(object, "/spec/subject", "/spec/topic");
-        let webhooks =
-            Webhooks::new().validate(|_: &Queue, _: &Review<Queue>| Ok(())).convert::<Queue>(other, up, down);
+        let webhooks = Webhooks::new().without_version_guard().convert::<Queue>(other, up, down);
         let cluster = Cluster::real().unwrap();
         let operator = Operator::new("queue-operator", "3.0.0").crd(definition).webhooks(webhooks);
         let _server = install(&cluster, &operator).unwrap();

@@ -57,7 +57,7 @@ fn slow_starting_server_is_unready_only_while_its_crd_needs_a_converter_that_it_
     apply_manifests(&cluster, "queues");
     let rolled_back = start(FIRST_RELEASE, &kubeconfig);
     assert!(!is_ready(&rolled_back) && is_ready(&start("queues", &kubeconfig)));
-    assert!(is_ready(&start(LAST_RELEASE, &kubeconfig)), "it has not opted in");
+    assert!(is_ready(&start(LAST_RELEASE, &kubeconfig)), "it has opted out");
     assert!(is_ready(&start(FIRST_RELEASE, &kubeconfig_of(&cluster, "without-a-role"))));
 
     let edit =
@@ -153,7 +153,7 @@ fn server_becomes_ready_if_the_api_server_does_not_respond() {
     std::fs::write(&file, config.to_string()).unwrap();
     let server = start(FIRST_RELEASE, file.path());
     assert!(is_ready(&server));
-    await_warning(&server, "guard_versions cannot check the CRD queues.example.com: no response");
+    await_warning(&server, "the version guard cannot check the CRD queues.example.com: no response");
     silent.set_nonblocking(true).unwrap();
     silent.accept().expect("the server has tried to read its CRD");
 }

@@ -1,11 +1,10 @@
 //! Validation and `check_round_trips` agree with the API server about which objects it can store and convert back.
 
-use crate::{Queue, queue};
+use crate::{Queue, create_with_kubectl, queue};
 use informer_testkit::Cluster;
 use informer_tokio::prelude::*;
 use informer_webhook::{BoxError, Installed, Review, Webhooks, WithWebhooks, install};
 use serde_json::{Value, json};
-use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
@@ -32,7 +31,7 @@ fn crd(extra: Value) -> Value {
 }
 
 fn validating() -> Webhooks {
-    Webhooks::new().guard_versions().validate(|_: &Queue, _: &Review<Queue>| Ok(()))
+    Webhooks::new().validate(|_: &Queue, _: &Review<Queue>| Ok(()))
 }
 
 fn serve(cluster: &Cluster, crd: Value, webhooks: Webhooks) -> Installed {
@@ -152,13 +151,7 @@ fn slow_field_that_only_a_newer_crd_keeps_gives_a_warning() {
     test_support::eventually("the API server uses the newer CRD", || cluster.apply(&probe).is_ok());
     cluster.delete("queues", "a").unwrap();
 
-    let folder = tempfile::tempdir().unwrap();
-    std::fs::write(folder.path().join("queue.json"), queue("v1beta1", json!({"topic": "gcs"})).to_string()).unwrap();
-    let mut kubectl = Command::new("kubectl");
-    kubectl.args(["create", "-f", "queue.json", "--cache-dir", ".", "--kubeconfig"]).arg(cluster.kubeconfig().unwrap());
-    let output = kubectl.current_dir(&folder).output().unwrap();
-    let stderr = String::from_utf8(output.stderr).unwrap();
-    assert!(output.status.success(), "{stderr}");
+    let stderr = create_with_kubectl(&cluster, &queue("v1beta1", json!({"topic": "gcs"}))).unwrap();
     assert!(stderr.contains("Warning: this Queue cannot be converted to v1beta1: no provider"), "{stderr}");
     assert_eq!(cluster.get("queues", "a").unwrap().unwrap()["spec"]["extra"], json!({"gcs": "bucket"}));
 }

@@ -1,0 +1,70 @@
+//! [`Path`]: the place of a field in an object.
+
+use serde_json::{Map, Value};
+use std::fmt;
+
+/// A place such as `spec.ports[].name`. It stands for that field in every item of a list.
+#[derive(Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Path(Vec<Step>);
+
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+enum Step {
+    Member(String),
+    Items,
+}
+
+/// Changes the named member of an object, which may lack it.
+pub(crate) type MemberEdit = fn(&mut Map<String, Value>, &str);
+
+impl Path {
+    pub(crate) fn member(&self, name: &str) -> Path {
+        self.with(Step::Member(name.into()))
+    }
+
+    pub(crate) fn items(&self) -> Path {
+        self.with(Step::Items)
+    }
+
+    /// Calls `edit` for each parent of this field in `object`.
+    pub(crate) fn edit(&self, object: &mut Value, edit: MemberEdit) {
+        edit_below(object, &self.0, edit);
+    }
+
+    fn with(&self, step: Step) -> Path {
+        Path(self.0.iter().cloned().chain([step]).collect())
+    }
+}
+
+fn edit_below(value: &mut Value, steps: &[Step], edit: MemberEdit) {
+    match steps {
+        [] => {}
+        [Step::Member(name)] => {
+            if let Some(members) = value.as_object_mut() {
+                edit(members, name);
+            }
+        }
+        [Step::Member(name), rest @ ..] => {
+            if let Some(member) = value.get_mut(name) {
+                edit_below(member, rest, edit);
+            }
+        }
+        [Step::Items, rest @ ..] => {
+            for item in value.as_array_mut().into_iter().flatten() {
+                edit_below(item, rest, edit);
+            }
+        }
+    }
+}
+
+impl fmt::Display for Path {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        for (at, step) in self.0.iter().enumerate() {
+            match step {
+                // The name comes from a request, and could have a line break.
+                Step::Member(name) => write!(f, "{}{}", if at == 0 { "" } else { "." }, name.escape_debug())?,
+                Step::Items => f.write_str("[]")?,
+            }
+        }
+        Ok(())
+    }
+}

@@ -22,10 +22,10 @@
 //! In this file, `item` is a position in the later list, and `old` one in the earlier list.
 
 use informer_core::__private::number::parse_value;
+use serde_json::Value;
 use serde_json::value::RawValue;
-use serde_json::{Map, Value};
 use std::cmp::Reverse;
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
 
 /// The changed items of a list share this many comparisons. A request can have 100,000 items, and comparing each with
@@ -67,6 +67,9 @@ struct Feature {
     /// The hash of `ports[2] = 80`.
     placed: u64,
 }
+
+/// The path of an item itself.
+const ROOT: Feature = Feature { unplaced: 0, placed: 0 };
 
 /// The features of one item, sorted.
 type Features = Vec<Feature>;
@@ -181,16 +184,28 @@ pub(crate) fn origins(after: &[&RawValue], before: &[&RawValue]) -> Pairing<usiz
     Pairing { partners: pairs.partners, ties: pairs.ties }
 }
 
-/// True if `item` has kept one of the values inside `old`, or `old` had none.
-pub(crate) fn shares_content(item: &RawValue, old: &RawValue) -> bool {
-    if item.get() == old.get() {
-        return true;
+/// For each position of `before`, whether the values of the item now there speak for the earlier item and no other.
+///
+/// The item must have kept a value, if it had any, and must not have gained one that another position has lost. From
+/// `[{name: a, port: 1}, {name: b, port: 2}]` to `[{name: a, port: 2}]`, the remaining item may be `b` with a new name.
+pub(crate) fn keeps_content(after: &[&RawValue], before: &[&RawValue]) -> Vec<bool> {
+    let values = |item: &RawValue| {
+        let all = features(&parse(item)).into_iter().map(|feature| feature.unplaced);
+        // Every object has the feature of its root, so that one is no evidence.
+        HashSet::<u64>::from_iter(all.filter(|value| *value != ROOT.unplaced))
+    };
+    let changed = (0..before.len()).filter(|&at| after.get(at).is_none_or(|item| item.get() != before[at].get()));
+    let changed = Vec::from_iter(
+        changed.map(|at| (at, values(before[at]), after.get(at).copied().map(values).unwrap_or_default())),
+    );
+    let lost = HashSet::<&u64>::from_iter(changed.iter().flat_map(|(_, old, new)| old.difference(new)));
+
+    let mut keeps = vec![true; before.len()];
+    for (at, old, new) in &changed {
+        let has_kept = old.is_empty() || !old.is_disjoint(new);
+        keeps[*at] = has_kept && !new.difference(old).any(|gained| lost.contains(gained));
     }
-    // Every object has the feature of an empty one, so that one is no evidence.
-    let empty = features(&Value::Object(Map::new()));
-    let mut old = features(&parse(old));
-    old.retain(|feature| !empty.contains(feature));
-    old.is_empty() || Similarity::of(&features(&parse(item)), &old).shared_values > 0
+    keeps
 }
 
 /// A hash without a random seed, so that all replicas pair a list in the same way.
@@ -432,7 +447,7 @@ fn parse(item: &RawValue) -> Value {
 /// One feature for each scalar and each object in `item`, at any depth.
 fn features(item: &Value) -> Features {
     let mut found = Vec::new();
-    let mut pending = vec![(item, Feature { unplaced: 0, placed: 0 })];
+    let mut pending = vec![(item, ROOT)];
     while let Some((value, path)) = pending.pop() {
         let with = |step: u64| Feature { unplaced: hash((path.unplaced, step)), placed: hash((path.placed, step)) };
         match value {

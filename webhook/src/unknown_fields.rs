@@ -1,7 +1,7 @@
 //! Finds the fields that decoding has dropped, and those of them that a mutator's edit of a list puts at risk.
 
 use crate::merge::{Members, parts};
-use crate::pairing::{Pairing, Source, hash, shares_content, sources};
+use crate::pairing::{Pairing, Source, hash, keeps_content, sources};
 use crate::path::Path;
 use informer_core::__private::number::canonical;
 use serde_json::value::RawValue;
@@ -53,8 +53,8 @@ impl EditedList<'_> {
         let of_typed = |typed: usize| sources.partners[typed].map_or(&none, |source| of_sent(source.at, typed));
         let of_mutated = |item: usize| origins.partners[item].map_or(&none, of_typed);
 
-        let is_confirmed =
-            |at: usize| origins.partners.get(at) == Some(&Some(at)) && shares_content(after[at], before[at]);
+        let keeps_content = keeps_content(after, before);
+        let is_confirmed = |at: usize| origins.partners.get(at) == Some(&Some(at)) && keeps_content[at];
         // The missing items were removed only if no remaining item can be one of them.
         let is_truncated = after.len() < before.len() && (0..after.len()).all(is_confirmed);
         let unconfirmed = (0..before.len()).filter(|old| !is_truncated && !is_confirmed(*old));

@@ -111,11 +111,12 @@ impl Webhooks {
     /// or if all of these hold:
     ///
     /// - It keeps its `name`. Without a name, it has only gained members, or differs in one member.
-    /// - It keeps one of its values, if it had any.
+    /// - It keeps one of its values, if it had any, and gains none that another item has lost.
     /// - No other changed item resembles it as much, unless both have the same unknown fields.
     ///
-    /// So a mutator can append items, remove the last ones, and edit them in place. A set's items can change their
-    /// positions with any edit. Moving an object with unknown fields to another field is refused too.
+    /// So a mutator can append items, remove the last ones, and edit them in place. A new item with the name and position
+    /// of an earlier one counts as an edit of that one. A set's items can change their positions with any edit. Moving an
+    /// object with unknown fields to another field is refused too.
     pub fn mutate<T: Object + Serialize>(
         self,
         mutate: impl Fn(&mut T, &Review<T>) -> Result<(), BoxError> + Send + Sync + 'static,

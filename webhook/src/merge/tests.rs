@@ -72,6 +72,12 @@ fn unknown_field_is_at_risk_unless_position_and_content_confirm_its_item() {
         "an edit and a removal": [two, typed, [edited[0]], "[].x"],
         "an edit and a new item of its name": [[two[0]], [typed[0]], edited, "[].x"],
         "one edit": [two, typed, [edited[0], typed[1]], null],
+        "a rename to the name of a removed item": [
+            [two[0], {"name": "b", "k": 2}], [typed[0], {"name": "b", "k": 2}], [typed[1]], "[].x",
+        ],
+        "a value that is copied from another item": [
+            [two[0], {"name": "b", "k": 2}], [typed[0], {"name": "b", "k": 2}], [typed[1], {"name": "b", "k": 2, "v": 1}], null,
+        ],
         "a swap": [two, typed, [typed[1], typed[0]], "[].x"],
         "a removal of the first item": [two, typed, [typed[1]], "[].x"],
         "a removal of the last item": [two, typed, [typed[0]], null],

@@ -83,6 +83,8 @@ fn edited<C: IntoIterator<Item = Rule> + FromIterator<Rule>>(rules: C, edits: &[
                 rules.insert(at, Rule { name, port: NEW_PORT, weight: 9, zones: [9].into(), ..Rule::default() });
             }
             Edit::AddZone(zone) => rules[at].zones.extend([zone]),
+            // A new item with the name and position of an earlier one would be an edit of that one.
+            Edit::Rename if rules[at].port == NEW_PORT => {}
             Edit::Rename => rules[at].name = rules[at].name.take().xor(Some("a".into())),
         }
     }

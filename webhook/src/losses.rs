@@ -62,7 +62,9 @@ fn is_implied(value: &Value, schema: &Value) -> bool {
     match &schema["default"] {
         Value::Null => *value == false || *value == "" || value.as_f64() == Some(0.0),
         Value::Number(default) => value.as_f64() == default.as_f64(),
-        default => *value == with_defaults(default.clone(), schema),
+        default @ (Value::Bool(_) | Value::String(_) | Value::Array(_) | Value::Object(_)) => {
+            *value == with_defaults(default.clone(), schema)
+        }
     }
 }
 

@@ -1,4 +1,4 @@
-//! Finds which items of two lists are the same item, so that a field that the mutator's type lacks stays with its item.
+//! Finds which items of two lists are the same item, so that only the mutator's changes are written to each.
 //!
 //! A list exists three times. Here the type is a sorted set of rules without the field `note`, and the mutator adds a
 //! rule and edits another:
@@ -13,10 +13,11 @@
 //! origins(after, before) = [none, 0, 1]   dns is new, ssh is equal, and web is the most similar rule of its name
 //! ```
 //!
-//! `merge` follows both results back, from `after[2]` to `before[1]` to `sent[0]`, so `web` keeps `note: a`.
+//! `merge` follows both results back, from `after[2]` to `before[1]` to `sent[0]`, and writes only the port of `web`.
 //!
 //! Both functions pair the equal items first, and then the most similar of the rest. Items have no identity, so the
 //! second step is a guess. Where two partners fit equally well, positions decide, and the result has a `Tie`.
+//! `unknown_fields` lets no field rest on a guess, so it refuses this example: the rules with a `note` have moved.
 //!
 //! In this file, `item` is a position in the later list, and `old` one in the earlier list.
 
@@ -24,7 +25,7 @@ use informer_core::__private::number::parse_value;
 use serde_json::Value;
 use serde_json::value::RawValue;
 use std::cmp::Reverse;
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
 
 /// The changed items of a list share this many comparisons. A request can have 100,000 items, and comparing each with
@@ -66,6 +67,9 @@ struct Feature {
     /// The hash of `ports[2] = 80`.
     placed: u64,
 }
+
+/// The path of an item itself.
+const ROOT: Feature = Feature { unplaced: 0, placed: 0 };
 
 /// The features of one item, sorted.
 type Features = Vec<Feature>;
@@ -177,12 +181,31 @@ pub(crate) fn origins(after: &[&RawValue], before: &[&RawValue]) -> Pairing<usiz
     };
     pairs.add_similar(&items, &earlier, may_be_edit);
     pairs.forget_ties_of_equal_items(&texts(after));
-
-    // Most mutators edit items in place, such as the image of each container. They must not warn for every object.
-    if pairs.keeps_every_position() {
-        pairs.ties.clear();
-    }
     Pairing { partners: pairs.partners, ties: pairs.ties }
+}
+
+/// For each position of `before`, whether the values of the item now there speak for the earlier item and no other.
+///
+/// The item must have kept a value, if it had any, and must not have gained one that another position has lost. From
+/// `[{name: a, port: 1}, {name: b, port: 2}]` to `[{name: a, port: 2}]`, the remaining item may be `b` with a new name.
+pub(crate) fn keeps_content(after: &[&RawValue], before: &[&RawValue]) -> Vec<bool> {
+    let values = |item: &RawValue| {
+        let all = features(&parse(item)).into_iter().map(|feature| feature.unplaced);
+        // Every object has the feature of its root, so that one is no evidence.
+        HashSet::<u64>::from_iter(all.filter(|value| *value != ROOT.unplaced))
+    };
+    let changed = (0..before.len()).filter(|&at| after.get(at).is_none_or(|item| item.get() != before[at].get()));
+    let changed = Vec::from_iter(
+        changed.map(|at| (at, values(before[at]), after.get(at).copied().map(values).unwrap_or_default())),
+    );
+    let lost = HashSet::<&u64>::from_iter(changed.iter().flat_map(|(_, old, new)| old.difference(new)));
+
+    let mut keeps = vec![true; before.len()];
+    for (at, old, new) in &changed {
+        let has_kept = old.is_empty() || !old.is_disjoint(new);
+        keeps[*at] = has_kept && !new.difference(old).any(|gained| lost.contains(gained));
+    }
+    keeps
 }
 
 /// A hash without a random seed, so that all replicas pair a list in the same way.
@@ -274,11 +297,6 @@ impl Pairs {
             }
         }
         self.ties.retain(|tie| winners[tie.old] != Some(items[tie.item]));
-    }
-
-    /// True if the lists have the same length, and each item's partner has the item's own position.
-    fn keeps_every_position(&self) -> bool {
-        self.partners.iter().copied().eq((0..self.is_taken.len()).map(Some))
     }
 
     /// Pairs the remaining items that `may_pair` allows. The best pairs of the whole list go first, so that an early
@@ -429,7 +447,7 @@ fn parse(item: &RawValue) -> Value {
 /// One feature for each scalar and each object in `item`, at any depth.
 fn features(item: &Value) -> Features {
     let mut found = Vec::new();
-    let mut pending = vec![(item, Feature { unplaced: 0, placed: 0 })];
+    let mut pending = vec![(item, ROOT)];
     while let Some((value, path)) = pending.pop() {
         let with = |step: u64| Feature { unplaced: hash((path.unplaced, step)), placed: hash((path.placed, step)) };
         match value {

@@ -2,7 +2,7 @@
 
 # Runs the ignored tests. Those whose tool is missing are left out by name, and listed in the summary.
 ignored_tests() { # LIBTEST-ARGUMENT…
-    local assets skips=(--skip soak:: --skip node:: --skip heavy_ --skip as_root::)
+    local assets skips=(--skip soak:: --skip node:: --skip heavy_ --skip as_root:: --skip cel::gateway_api)
     assets=$(peers/apiserver/build --where) || return
     needs() { # WHAT TEST-NAME-PART CHECK…
         "${@:3}" >/dev/null 2>&1 || { skips+=(--skip "$2") && echo "skipped  -   tests that need $1" >>"$left_out"; }

@@ -4,7 +4,8 @@ step "format" cargo fmt --all --check
 step "file names" .ci/file-names
 step "clippy" cargo clippy -q --locked --workspace --all-targets --keep-going -- -D warnings
 step "clippy, real_apiserver" cargo clippy -q --locked --workspace --test real_apiserver -- -D warnings
-if_changed '*/cel[./]*' step "clippy, feature cel" cargo clippy -q --locked --workspace --features informer-testkit/cel --test controllers -- -D warnings
+if_changed 'sim/*' step "clippy, simulator without cel" cargo clippy -q --locked -p informer-sim -- -D warnings
+long builds step "simulator without cel" cargo test -q --locked -p informer-sim --test contract cel_rules
 step "clippy, blocking without features" cargo clippy -q -p informer-blocking -- -D warnings
 long builds step "clippy, adapters without kube or main" env K8S_OPENAPI_ENABLED_VERSION=1.36 \
     cargo clippy -q "${adapters[@]}" --features metrics,tracing,k8s-openapi -- -D warnings

@@ -1,13 +1,13 @@
 # Long tests on a live cluster or a real node, and those of the webhooks.
 
 long live required "live cluster, other tests" live_tests live:: --skip ::slow_ --skip previous_release --skip release_2aa2b9c
-cel_tests() {
+gateway_api_tests() {
     local assets module=sigs.k8s.io/gateway-api@v1.4.0
     assets=$(peers/apiserver/build --where) && go mod download $module || return
     KUBEBUILDER_ASSETS=${assets#bin } GATEWAY_API=$(go env GOMODCACHE)/$module \
-        cargo test --features informer-testkit/cel --test controllers -- --include-ignored cel::
+        cargo test --test controllers -- --ignored cel::gateway_api
 }
-long live required "feature cel" cel_tests
+long live required "CEL rules of Gateway API" gateway_api_tests
 long node optional "real node, tests" peers/node/test
 long node optional "real node, webhooks with Helm and cert-manager" peers/node/test-webhooks
 vet_cert_manager() { # its module exists only where it is built

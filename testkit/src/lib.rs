@@ -6,8 +6,6 @@
 //! - [`Explorer`], which is experimental, checks that the same inputs produce the same cluster state, and then runs a list of steps many times,
 //!   each time with one crash, failed request, stale cache or missed change. `docs/exploration.md` describes it.
 //!
-//! With the feature `cel`, the simulator evaluates the CEL rules of CRDs.
-//!
 //! The manual's page `docs/testing.md` has examples.
 
 mod cluster;

@@ -3,7 +3,7 @@
 use crate::cases::{DefinitionCase, definition, two_versions, version};
 use crate::support::{CM, Response, World, configmaps};
 use informer_core::Resource;
-use informer_sim::__private::{stored_resources, take_warnings};
+use informer_sim::__private::stored_resources;
 use informer_sim::{Config, HttpRequest};
 use serde_json::{Value, json};
 
@@ -57,8 +57,10 @@ fn an_invalid_crd_update_changes_nothing() {
 }
 
 #[test]
-#[cfg_attr(feature = "cel", ignore = "the feature evaluates the rules")]
+#[cfg(not(feature = "cel"))]
 fn cel_rules_give_one_warning() {
+    use informer_sim::__private::take_warnings;
+
     let rule = json!({"type": "string", "x-kubernetes-validations": [{"rule": "self != ''"}]});
     let spec = json!({"type": "object", "properties": {"a": rule, "b": {"type": "array", "items": rule}}});
     let mut crd = definition("a.b", [version("v1", true, spec.clone()), version("v2", false, spec)]);

@@ -20,7 +20,6 @@ macro_rules! on_both_servers {
 }
 
 mod admission;
-#[cfg(feature = "cel")]
 mod cel;
 mod check;
 mod fixtures;

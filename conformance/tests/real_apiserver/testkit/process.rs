@@ -100,14 +100,14 @@ fn environment_mistakes_are_named() {
 }
 
 #[test]
-fn cel_rules_on_the_simulator_give_one_visible_warning() {
+fn unsupported_cel_rule_gives_one_visible_warning() {
     if env::var_os(ROLE).is_some() {
         let crd = include_str!("../../../../examples/src/bugs/crd.yaml");
-        let crd = crd.replace("minimum: 0", "x-kubernetes-validations: [{rule: self >= 0}]");
+        let crd = crd.replace("minimum: 0", "x-kubernetes-validations: [{rule: 'self.?a.hasValue()'}]");
         return (0..2).for_each(|_| Cluster::simulated().unwrap().apply(&crd).unwrap());
     }
     let folder = tempfile::tempdir().unwrap();
-    let output = child("cel_rules_on_the_simulator_give_one_visible_warning", "", folder.path()).output().unwrap();
+    let output = child("unsupported_cel_rule_gives_one_visible_warning", "", folder.path()).output().unwrap();
     let warnings = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success() && warnings.lines().count() == 1 && warnings.contains("CEL"), "{warnings}");
 }

@@ -1,4 +1,4 @@
-//! With the feature `cel`, the simulator and a real server give the same verdicts on CEL rules.
+//! The simulator and a real server give the same verdicts on CEL rules.
 
 use super::admission::{CRDS, definition, warnings};
 use informer_testkit::Cluster;

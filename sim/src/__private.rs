@@ -18,6 +18,12 @@ pub fn new_cluster(config: Config) -> Server {
     Server::new_cluster(config)
 }
 
+/// A [`new_cluster`] for the test kit. It also collects garbage, refuses invalid Pod templates and new objects without an active
+/// Namespace, and empties a deleted Namespace.
+pub fn new_test_cluster(config: Config) -> Server {
+    Server::new_test_cluster(config)
+}
+
 /// True if [`Server::register`] would panic because it cannot replace this resource.
 pub fn is_registered(server: &Server, resource: &Resource) -> bool {
     server.is_registered(resource)
@@ -28,8 +34,8 @@ pub fn stored_resources(server: &Server) -> impl Iterator<Item = &Resource> {
     server.stored_resources()
 }
 
-/// Takes the warnings of the requests made through `Server::call`, and those about any client's Pod templates and CEL
-/// rules, oldest first and without duplicates.
+/// Takes the warnings of the requests made through `Server::call`, and those about the CEL rules that were skipped for any
+/// client, oldest first and without duplicates.
 pub fn take_warnings(server: &mut Server) -> Vec<String> {
     server.take_call_warnings()
 }
@@ -52,14 +58,4 @@ pub fn observe_requests(server: &mut Server, observer: impl FnMut(&HttpRequest) 
 /// From now on, a new object's uid depends only on its resource and key, and on how often that key was created before.
 pub fn enable_stable_uids(server: &mut Server) {
     server.enable_stable_uids();
-}
-
-/// From now on, new objects need an active Namespace, and deleting one deletes its contents.
-pub fn enable_namespace_lifecycle(server: &mut Server) {
-    server.enable_namespace_lifecycle();
-}
-
-/// True after [`enable_namespace_lifecycle`].
-pub fn has_namespace_lifecycle(server: &Server) -> bool {
-    server.has_namespace_lifecycle()
 }

@@ -15,6 +15,9 @@ use base64::prelude::{BASE64_STANDARD, Engine};
 use informer_core::__private::parse::quantity;
 use serde_json::{Value, json};
 
+/// The most data in a ConfigMap or Secret.
+const MAX_DATA_BYTES: usize = 1 << 20;
+
 /// The fields that a core Event and an `events.k8s.io` Event name differently.
 const EVENT_FIELDS: [(&str, &str); 7] = [
     ("involvedObject", "regarding"),
@@ -145,6 +148,9 @@ pub(crate) fn validate(kind: &str, new: &Value, old: Option<&Value>, schema: Sch
     if let Some(old) = old {
         causes.extend(immutable::check(kind, new, old, schema));
     }
+    if old.is_none_or(|old| old["data"] != new["data"] || old["binaryData"] != new["binaryData"]) {
+        causes.extend(check_data_size(kind, new));
+    }
     let immutable = match kind {
         "apps.Deployment" | "apps.ReplicaSet" | "apps.DaemonSet" => "spec.selector",
         "core.Secret" => "type",
@@ -182,6 +188,24 @@ pub(crate) fn validate(kind: &str, new: &Value, old: Option<&Value>, schema: Sch
         _ => {}
     }
     causes
+}
+
+/// Checks the total size of the values of a ConfigMap or Secret. Their keys do not count.
+fn check_data_size(kind: &str, object: &Value) -> Option<Cause> {
+    let total = |field: &str, size: fn(&str) -> usize| -> usize {
+        object[field].as_object().into_iter().flatten().map(|(_, value)| size(text(value))).sum()
+    };
+    let (field, bytes) = match kind {
+        "core.ConfigMap" => ("[]", total("data", str::len) + total("binaryData", decoded_len)),
+        "core.Secret" => ("data", total("data", decoded_len)),
+        _ => return None,
+    };
+    (bytes > MAX_DATA_BYTES).then(|| Cause::too_long(field, MAX_DATA_BYTES))
+}
+
+/// The number of bytes that valid base64 stands for.
+pub(crate) fn decoded_len(base64: &str) -> usize {
+    base64.bytes().filter(|byte| !matches!(byte, b'=' | b'\r' | b'\n')).count() * 3 / 4
 }
 
 fn validate_event(event: &Value, is_new: bool, causes: &mut Vec<Cause>) {

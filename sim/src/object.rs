@@ -111,6 +111,9 @@ fn digits(version: u64) -> usize {
 
 type Pairs = BTreeMap<Box<str>, Box<str>>;
 
+/// Labels or annotations as they are sent. A null stands for an empty string.
+type SentPairs = BTreeMap<Box<str>, Option<Box<str>>>;
+
 /// An object split into its members, so that it can be checked and changed before it is stored.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Draft<'a> {
@@ -160,7 +163,7 @@ impl<'a> Draft<'a> {
         };
         // Check these types now, because the code that reads them later cannot report an error.
         for path in ["metadata.labels", "metadata.annotations"] {
-            meta.typed::<Pairs>(path)?;
+            meta.typed::<SentPairs>(path)?;
         }
         meta.typed::<Vec<OwnerReference>>("metadata.ownerReferences")?;
         meta.typed::<Vec<BTreeMap<String, IgnoredAny>>>("metadata.managedFields")?;
@@ -212,7 +215,8 @@ impl<'a> Draft<'a> {
 
     /// Returns the labels or the annotations, sorted by key.
     pub(crate) fn pairs(&self, name: &str) -> Pairs {
-        self.meta(name).and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default()
+        let sent: SentPairs = self.meta(name).and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default();
+        sent.into_iter().map(|(key, value)| (key, value.unwrap_or_default())).collect()
     }
 
     /// Returns true if the object is marked for deletion.

@@ -9,6 +9,7 @@ pub(crate) mod pattern;
 pub(crate) mod structural;
 
 use serde_json::{Value, json};
+use std::collections::BTreeMap;
 
 /// The only fields of the metadata that a CRD can restrict, and that its CEL rules can read.
 const NAME_FIELDS: [&str; 2] = ["name", "generateName"];
@@ -53,6 +54,13 @@ impl<'a> Schema<'a> {
     /// True for a list whose items have an identity and are owned one by one.
     pub(crate) fn is_associative(self) -> bool {
         matches!(self.text("x-kubernetes-list-type"), "map" | "set")
+    }
+
+    /// The items of a stored keyed list, by [identity](Self::item_key). Of duplicates, the first counts. The items of other lists
+    /// cannot be paired with new ones, so there are none.
+    pub(crate) fn items_by_key(self, list: Option<&Value>) -> BTreeMap<String, &Value> {
+        let list = list.filter(|_| self.text("x-kubernetes-list-type") == "map").map_or(&[][..], items);
+        list.iter().rev().map(|item| (self.item_key(item), item)).collect()
     }
 
     /// The identity of an item of this associative list, as `managedFields` spells it.

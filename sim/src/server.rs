@@ -26,6 +26,7 @@ mod prepare;
 mod read;
 mod rejection;
 mod route;
+mod size;
 mod subresource;
 mod uids;
 mod versions;
@@ -123,6 +124,8 @@ pub struct Server {
     collector: Option<garbage::Collector>,
     /// The table of Namespaces, if their life cycle is simulated.
     namespaces: Option<usize>,
+    /// Refuses invalid Pod templates and quantities.
+    checks_templates: bool,
     /// The request being handled is a dry run, so `store` and `remove` change nothing.
     dry_run: bool,
     stable_uids: Option<uids::StableUids>,
@@ -203,6 +206,7 @@ impl Server {
             observation: Default::default(),
             collector: None,
             namespaces: None,
+            checks_templates: false,
             dry_run: false,
             stable_uids: None,
             warnings: Vec::new(),

@@ -112,6 +112,10 @@ impl Cause {
         Cause::new("FieldValueDuplicate", field, format!("Duplicate value: {value}"))
     }
 
+    pub(crate) fn is_duplicate(&self) -> bool {
+        self.reason == "FieldValueDuplicate"
+    }
+
     pub(crate) fn too_many(field: &str, count: usize, most: u64) -> Self {
         Cause::new("FieldValueTooMany", field.to_owned(), format!("Too many: {count}: must have at most {most} items"))
     }

@@ -11,7 +11,7 @@ use informer_core::__private::number::parse_value;
 use informer_core::{Escaped, Resource};
 use informer_runtime::Config;
 use informer_runtime::testing::AnyFactory;
-use informer_sim::__private::{ClientWarning, client_log, enable_namespace_lifecycle, has_active_faults};
+use informer_sim::__private::{ClientWarning, client_log, has_active_faults, new_test_cluster};
 use informer_sim::{Fault, Served, Server, StoredObject};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -90,7 +90,8 @@ impl Cluster {
         if is_real_wanted()? { Cluster::real() } else { Cluster::simulated() }
     }
 
-    /// Starts the simulator, whatever `INFORMER_TEST_SERVER` says. It has the built-in resources and garbage collection.
+    /// Starts the simulator, whatever `INFORMER_TEST_SERVER` says. It has the built-in resources, collects garbage and
+    /// empties deleted namespaces. It evaluates the CEL rules of CRDs, and refuses the common mistakes in a Pod template.
     ///
     /// # Errors
     ///
@@ -114,7 +115,6 @@ impl Cluster {
     /// | `cluster.server(…)` | panics |
     /// | exploration | fails if `INFORMER_TEST_SERVER` is `real`; leave those tests out with `--skip` |
     /// | the server's own objects, such as the Service `kubernetes` and a ConfigMap in `kube-system` | informers see them; `cluster.list` leaves out the namespaced ones |
-    /// | a controller writes to a namespace that no fixture uses | 404 |
     /// | a fixture changes a CRD's schema, or adds an admission policy or webhook | it may take effect a moment after `apply` returns |
     /// | a webhook or APIService names a Service without endpoints | calls to it fail; the server does not dial the cluster IP |
     ///
@@ -150,9 +150,7 @@ impl Cluster {
     /// A simulator for exploration. Each seed gives other uids, generated names and resource versions.
     pub(crate) fn seeded(seed: u64) -> Result<Cluster, Error> {
         let first_version = 1 + seed * 1_000;
-        let mut server =
-            informer_sim::__private::new_cluster(informer_sim::Config { seed, first_version, ..Default::default() });
-        server.enable_garbage_collection();
+        let server = new_test_cluster(informer_sim::Config { seed, first_version, ..Default::default() });
         let served = Served::start(server, (Ipv4Addr::LOCALHOST, 0).into());
         let served = served.map_err(|error| Error::setup("cannot start the simulator", error))?;
         Ok(Cluster::on(Backend::Simulated(Arc::new(RwLock::new(served)))))
@@ -175,21 +173,6 @@ impl Cluster {
     pub fn max_writes(mut self, writes: usize) -> Self {
         self.max_writes = writes;
         self
-    }
-
-    /// Makes the simulator treat namespaces as a [real cluster](Self::real) with kube-controller-manager does. Call it before
-    /// the first fixture. It changes nothing on a real server.
-    ///
-    /// | On the simulator | By default | After this call |
-    /// |---|---|---|
-    /// | a fixture is in a namespace that does not exist | no Namespace is created | the Namespace is created |
-    /// | a client creates an object in a missing or terminating namespace | it is accepted | 404 or 403 |
-    /// | a Namespace is deleted | its contents stay | they are deleted, and it is `Terminating` until they are gone |
-    pub fn enable_namespace_lifecycle(&self) {
-        if let Backend::Simulated(_) = self.backend {
-            self.server(enable_namespace_lifecycle);
-        }
-        self.script().add(Change::EnableNamespaceLifecycle);
     }
 
     /// Returns a clone whose [`config`](Self::config) and [`factory`](Self::factory) have the token and the default
@@ -283,7 +266,7 @@ impl Cluster {
     /// | `serve_stale(&resource, version)` | informers that start now see an earlier `server.version()`; `get` and `list` stay current |
     /// | `release_watches()` | held watches receive every change that they missed |
     /// | `release_watches_coalesced()` | they receive only the net change of each object, as after a relist |
-    /// | `put(&resource, json)` | stores an object without checking its schema |
+    /// | `put(&resource, json)` | stores an object without checking its schema, size or namespace |
     ///
     /// # Panics
     ///
@@ -332,13 +315,13 @@ impl Cluster {
     }
 
     /// Applies YAML or JSON documents, as `kubectl apply --server-side --force-conflicts` does. CRDs and Namespaces go
-    /// first, a namespace need not exist, and a `status` is applied too. It returns when new CRDs are served.
-    /// On the simulator, a missing Namespace is created only after [`enable_namespace_lifecycle`](Self::enable_namespace_lifecycle).
+    /// first, a missing Namespace is created, and a `status` is applied too. It returns when new CRDs are served.
     ///
-    /// The text may have 64 MiB and 128 levels of nesting. One object may have 3 MiB on the simulator, and about 1.5 MiB in etcd.
+    /// The text may have 64 MiB and 128 levels of nesting. One object may have 1.5 MiB, which is etcd's limit.
     ///
-    /// YAML is read as kubectl reads it: `0400` is 256, `no` and `y` are booleans, and an empty key is null. If a CRD does not
-    /// allow that null, the simulator drops it and a real server rejects it.
+    /// YAML is read as kubectl reads it: `0400` is 256, `no` and `y` are booleans, and an empty key is null. In labels,
+    /// annotations and a built-in kind's other maps of strings, it becomes `""`. If a CRD does not allow that null, the simulator
+    /// drops it, as plain `kubectl apply` does, and a real server rejects it.
     ///
     /// # Errors
     ///
@@ -391,7 +374,6 @@ impl Cluster {
     /// Deletes an object with background propagation and no grace period. Finalizers still hold it.
     ///
     /// It returns when the dependents, or the contents of a Namespace, have been deleted too, unless finalizers hold them.
-    /// The simulator empties a Namespace only after [`enable_namespace_lifecycle`](Self::enable_namespace_lifecycle).
     ///
     /// See the example on [`Cluster`].
     ///

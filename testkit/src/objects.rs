@@ -4,7 +4,6 @@ use crate::cluster::parse;
 use crate::error::Error;
 use crate::fixtures::Fixture;
 use informer_core::{Key, Resource};
-use informer_sim::__private::has_namespace_lifecycle;
 use informer_sim::{HttpRequest, Server};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::{Value, json};
@@ -29,9 +28,7 @@ pub(crate) trait Objects {
     fn remove(&mut self, resource: &Resource, key: &Key) -> Result<bool, Error>;
 
     /// Makes sure that objects can be created in the namespace.
-    fn prepare_namespace(&mut self, _name: &str) -> Result<(), Error> {
-        Ok(())
-    }
+    fn prepare_namespace(&mut self, name: &str) -> Result<(), Error>;
 
     /// Waits until the CRDs and RBAC rules that were written are in effect.
     fn await_effects(&mut self) -> Result<(), Error> {
@@ -57,7 +54,7 @@ impl Objects for Server {
     }
 
     fn remove(&mut self, resource: &Resource, key: &Key) -> Result<bool, Error> {
-        if has_namespace_lifecycle(self) && *resource == NAMESPACES && self.get(resource, key).is_some() {
+        if *resource == NAMESPACES && self.get(resource, key).is_some() {
             // Unlike `delete`, a request is refused for the system's namespaces.
             let result = self.write(HttpRequest::new("DELETE", &path(resource, key)));
             return result.map(|()| true).map_err(|refusal| Error::Setup(refusal.message));
@@ -66,7 +63,7 @@ impl Objects for Server {
     }
 
     fn prepare_namespace(&mut self, name: &str) -> Result<(), Error> {
-        if !has_namespace_lifecycle(self) || self.get(&NAMESPACES, &Key::new("", name)).is_some() {
+        if self.get(&NAMESPACES, &Key::new("", name)).is_some() {
             return Ok(());
         }
         apply_object(self, &json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}}))

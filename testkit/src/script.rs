@@ -24,7 +24,6 @@ pub(crate) enum Change {
     Apply(Vec<Fixture>),
     Patch { resource: String, name: String, patch: Value },
     Delete { resource: String, name: String },
-    EnableNamespaceLifecycle,
 }
 
 impl Script {
@@ -54,10 +53,6 @@ impl Change {
             Change::Apply(fixtures) => cluster.apply_fixtures(fixtures.clone()),
             Change::Patch { resource, name, patch } => cluster.patch(resource, name, patch),
             Change::Delete { resource, name } => cluster.delete(resource, name),
-            Change::EnableNamespaceLifecycle => {
-                cluster.enable_namespace_lifecycle();
-                Ok(())
-            }
         }
     }
 }
@@ -73,7 +68,6 @@ impl fmt::Display for Change {
             },
             Change::Patch { resource, name, .. } => write!(f, "patch {resource} {name}"),
             Change::Delete { resource, name } => write!(f, "delete {resource} {name}"),
-            Change::EnableNamespaceLifecycle => f.write_str("enable the life cycle of namespaces"),
         }
     }
 }

@@ -78,6 +78,7 @@ fn agent(spec: &Value) -> Value {
 
 /// Stores the text as it is, which a fixture would not.
 fn put<T: Object>(cluster: &Cluster, json: &str) {
+    cluster.apply("{apiVersion: v1, kind: Namespace, metadata: {name: web}}").unwrap();
     cluster.server(|server| server.put(&T::resource(), json)).unwrap();
 }
 

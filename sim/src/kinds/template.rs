@@ -1,23 +1,24 @@
-//! Finds the mistakes in a Pod template for which a cluster creates no Pod: in labels, the selector, names, ports, mounts and
-//! quantities, and in the name and the restart policy of a Job.
-//!
-//! They only cause warnings, because tests that pass with such a template must keep passing.
+//! Validates a Pod or the Pod template of a workload: labels, the selector, the restart policy, and the names, images, ports,
+//! variables, mounts and resources of containers. Each cause has the reason and the field that a real server gives it.
 
+use super::thousandths;
 use crate::names::{NameRule, key_problems, value_problems};
 use crate::schema::builtin::QUANTITY;
 use crate::schema::{Schema, items, join, text};
+use crate::status::Cause;
 use informer_core::__private::parse::quantity;
 use serde_json::Value;
 use std::collections::BTreeSet;
+use std::fmt::Display;
 
 /// The longest name of a port, as of an IANA service.
 const PORT_NAME_MAX: usize = 15;
 
-/// The mistakes in a workload or a Pod, each with its path.
-pub(crate) fn mistakes(kind: &str, object: &Value, schema: Schema<'_>) -> Vec<String> {
+/// The mistakes in a workload or a Pod. Other kinds have none.
+pub(crate) fn check(kind: &str, object: &Value, schema: Schema<'_>) -> Vec<Cause> {
     let root = Field { value: object, path: String::new() };
     let spec = root.get("spec");
-    let name = root.get("metadata").get("name");
+    let mut mistakes = Mistakes::default();
     let template = match kind {
         "apps.Deployment" | "apps.StatefulSet" | "apps.DaemonSet" | "apps.ReplicaSet" => spec.get("template"),
         "batch.Job" | "core.ReplicationController" => spec.get("template"),
@@ -25,24 +26,21 @@ pub(crate) fn mistakes(kind: &str, object: &Value, schema: Schema<'_>) -> Vec<St
         "core.Pod" => root,
         _ => return Vec::new(),
     };
-    let mut mistakes = Mistakes::default();
-    let labels = template.get("metadata").get("labels");
-    mistakes.labels(&labels);
-    // A stub without containers is not meant to run.
-    let has_containers = !items(&template.value["spec"]["containers"]).is_empty();
-    if kind.starts_with("apps.") && has_containers {
-        mistakes.selector(&spec.get("selector"), &labels);
-    }
-    let policy = template.get("spec").get("restartPolicy");
-    if kind.starts_with("batch.") && has_containers && !matches!(text(policy.value), "OnFailure" | "Never") {
-        mistakes.add(&policy, "must be OnFailure or Never");
+    if kind.starts_with("apps.") {
+        mistakes.selector(&spec.get("selector"), &template.get("metadata").get("labels"));
     }
     if kind == "batch.Job" && spec.value["manualSelector"] != true {
-        for why in value_problems(text(name.value)) {
-            mistakes.add(&name, &format!("the name becomes a label, and {why}"));
+        let name = &object["metadata"]["name"];
+        let label = Field { value: name, path: join(&template.path, "labels") };
+        for why in value_problems(text(name)) {
+            mistakes.invalid(&label, format_args!("the Job's name becomes a label, and {why}"));
         }
     }
+    if kind != "core.Pod" {
+        mistakes.template_metadata(&template);
+    }
     mistakes.pod(&template.get("spec"), items(&spec.value["volumeClaimTemplates"]));
+    mistakes.restart_policy(kind, &template.get("spec").get("restartPolicy"));
     mistakes.quantities(&spec, schema.field("spec"));
     mistakes.0
 }
@@ -69,18 +67,50 @@ impl<'a> Field<'a> {
 }
 
 #[derive(Default)]
-struct Mistakes(Vec<String>);
+struct Mistakes(Vec<Cause>);
 
 impl Mistakes {
-    fn add(&mut self, field: &Field<'_>, why: &str) {
-        self.0.push(format!("{}: {:.100}: {why}", field.path, field.value.to_string()));
+    fn invalid(&mut self, field: &Field<'_>, why: impl Display) {
+        self.0.push(Cause::invalid(field.path.clone(), format_args!("{:.100}", field.value.to_string()), why));
     }
 
-    fn labels(&mut self, labels: &Field<'_>) {
+    fn missing(&mut self, field: &Field<'_>) {
+        self.0.push(Cause::missing(field.path.clone()));
+    }
+
+    /// Checks a string that has no default.
+    fn require(&mut self, field: &Field<'_>) {
+        if text(field.value).is_empty() {
+            self.missing(field);
+        }
+    }
+
+    /// Checks a string that has a default.
+    fn one_of(&mut self, field: &Field<'_>, supported: &[&str]) {
+        let value = text(field.value);
+        if !value.is_empty() && !supported.contains(&value) {
+            let supported: Vec<String> = supported.iter().map(|it| format!("{it:?}")).collect();
+            self.0.push(Cause::unsupported(field.path.clone(), field.value, &supported.join(", ")));
+        }
+    }
+
+    /// The server's paths for these lack `metadata`.
+    fn template_metadata(&mut self, template: &Field<'_>) {
+        let metadata = template.get("metadata");
+        let labels = metadata.get("labels");
         for key in labels.keys() {
-            let label = labels.get(key);
-            for why in key_problems(key).into_iter().chain(value_problems(text(label.value))) {
-                self.add(&label, &why);
+            let path = join(&template.path, "labels");
+            let value = &labels.value[key];
+            for why in key_problems(key) {
+                self.invalid(&Field { value: &key.into(), path: path.clone() }, why);
+            }
+            for why in value_problems(text(value)) {
+                self.invalid(&Field { value, path: path.clone() }, why);
+            }
+        }
+        for key in metadata.get("annotations").keys() {
+            for why in key_problems(&key.to_lowercase()) {
+                self.invalid(&Field { value: &key.into(), path: join(&template.path, "annotations") }, why);
             }
         }
     }
@@ -98,10 +128,23 @@ impl Mistakes {
                 _ => false,
             }
         };
-        if pairs.keys().next().is_none() && expressions.is_empty() {
-            self.add(selector, "must not be empty");
+        if selector.value.is_null() {
+            self.missing(selector);
+        } else if pairs.keys().next().is_none() && expressions.is_empty() {
+            self.invalid(selector, "empty selector is invalid");
         } else if !(pairs.keys().all(|key| pairs.value[key] == labels.value[key]) && expressions.iter().all(holds)) {
-            self.add(selector, "does not match the template's labels");
+            self.invalid(labels, "`selector` does not match template `labels`");
+        }
+    }
+
+    fn restart_policy(&mut self, kind: &str, policy: &Field<'_>) {
+        match (kind, text(policy.value)) {
+            ("core.Pod", _) => self.one_of(policy, &["Always", "OnFailure", "Never"]),
+            ("batch.Job" | "batch.CronJob", "" | "Always") => {
+                self.0.push(Cause::required(policy.path.clone(), r#"valid values: "OnFailure", "Never""#));
+            }
+            ("batch.Job" | "batch.CronJob", _) => self.one_of(policy, &["OnFailure", "Never"]),
+            _ => self.one_of(policy, &["Always"]),
         }
     }
 
@@ -109,13 +152,21 @@ impl Mistakes {
         let mut volumes = self.names(&spec.get("volumes").items());
         volumes.extend(claim_templates.iter().map(|claim| text(&claim["metadata"]["name"])));
         let mut containers = spec.get("containers").items();
+        if containers.is_empty() {
+            self.missing(&spec.get("containers"));
+        }
         containers.extend(spec.get("initContainers").items());
         self.names(&containers);
         for container in &containers {
+            self.require(&container.get("image"));
             for port in container.get("ports").items() {
                 self.port(&port);
             }
+            for variable in container.get("env").items() {
+                self.require(&variable.get("name"));
+            }
             self.mounts(&container.get("volumeMounts"), &volumes);
+            self.one_of(&container.get("imagePullPolicy"), &["Always", "IfNotPresent", "Never"]);
         }
     }
 
@@ -123,11 +174,12 @@ impl Mistakes {
     fn names<'a>(&mut self, list: &[Field<'a>]) -> BTreeSet<&'a str> {
         let mut seen = BTreeSet::new();
         for name in list.iter().map(|item| item.get("name")) {
+            self.require(&name);
             for why in NameRule::Label.problems(text(name.value)) {
-                self.add(&name, &why);
+                self.invalid(&name, why);
             }
             if !seen.insert(text(name.value)) {
-                self.add(&name, "must be unique");
+                self.0.push(Cause::duplicate(name.path, name.value));
             }
         }
         seen
@@ -141,51 +193,63 @@ impl Mistakes {
             && !name.contains("--");
         if !name.is_empty() && !is_valid {
             let why = "lower-case letters, digits and single inner hyphens, and at least one letter";
-            self.add(&port.get("name"), &format!("must have at most {PORT_NAME_MAX} {why}"));
+            self.invalid(&port.get("name"), format_args!("must have at most {PORT_NAME_MAX} {why}"));
         }
-        for (field, least) in [("containerPort", 1), ("hostPort", 0)] {
-            if !(least..=65535).contains(&port.value[field].as_i64().unwrap_or(0)) {
-                self.add(&port.get(field), "must be between 1 and 65535");
+        if port.value["containerPort"].as_i64().unwrap_or(0) == 0 {
+            self.missing(&port.get("containerPort"));
+        }
+        for number in [port.get("containerPort"), port.get("hostPort")] {
+            if !(0..=65535).contains(&number.value.as_i64().unwrap_or(0)) {
+                self.invalid(&number, "must be between 1 and 65535, inclusive");
             }
         }
-        if !matches!(text(&port.value["protocol"]), "" | "TCP" | "UDP" | "SCTP") {
-            self.add(&port.get("protocol"), "must be TCP, UDP or SCTP");
-        }
+        self.one_of(&port.get("protocol"), &["SCTP", "TCP", "UDP"]);
     }
 
     fn mounts(&mut self, mounts: &Field<'_>, volumes: &BTreeSet<&str>) {
         let mut paths = BTreeSet::new();
         for mount in mounts.items() {
-            if !volumes.contains(text(&mount.value["name"])) {
-                self.add(&mount.get("name"), "no volume has this name");
+            let name = mount.get("name");
+            if !volumes.contains(text(name.value)) {
+                self.0.push(Cause::new("FieldValueNotFound", name.path, format!("Not found: {}", name.value)));
             }
-            let path = text(&mount.value["mountPath"]);
-            if path.is_empty() || !paths.insert(path) {
-                self.add(&mount.get("mountPath"), "must be set and unique");
+            let path = mount.get("mountPath");
+            self.require(&path);
+            if !paths.insert(text(path.value)) {
+                self.invalid(&path, "must be unique");
             }
-            let below = text(&mount.value["subPath"]);
-            if below.starts_with('/') || below.split('/').any(|part| part == "..") {
-                self.add(&mount.get("subPath"), "must be a relative path without '..'");
+            // The server's path for this lacks the index.
+            let below = Field { value: &mount.value["subPath"], path: join(&mounts.path, "subPath") };
+            if text(below.value).starts_with('/') || text(below.value).split('/').any(|part| part == "..") {
+                self.invalid(&below, "must be a relative path without '..'");
             }
         }
     }
 
     fn quantities(&mut self, field: &Field<'_>, schema: Schema<'_>) {
-        if schema.0.get(QUANTITY).is_some() && quantity(field.value).is_none_or(|amount| amount < 0.0) {
-            self.add(field, "must be a quantity of at least 0, such as 500m or 1Gi");
+        if schema.0.get(QUANTITY).is_some() && quantity(field.value).is_some_and(|amount| amount < 0.0) {
+            self.invalid(field, "must be greater than or equal to 0");
         }
         // Only the requirements of Pods and containers have `claims`. Those of a volume may exceed their limit.
         if schema.declares("claims") {
             let requests = field.get("requests");
             for name in requests.keys() {
-                let limit = quantity(&field.value["limits"][name]);
-                if limit.is_some() && quantity(&requests.value[name]) > limit {
-                    self.add(&requests.get(name), "must not exceed its limit");
+                let limit = &field.value["limits"][name];
+                let request = Field { value: &requests.value[name], path: requests.path.clone() };
+                if thousandths(limit).is_some_and(|limit| thousandths(request.value) > Some(limit)) {
+                    self.invalid(
+                        &request,
+                        format_args!("must be less than or equal to {name} limit of {}", text(limit)),
+                    );
                 }
             }
         }
         for name in field.keys() {
-            self.quantities(&field.get(name), schema.field(name));
+            let mut member = field.get(name);
+            if !schema.declares(name) {
+                member.path = format!("{}[{name}]", field.path);
+            }
+            self.quantities(&member, schema.field(name));
         }
         for item in field.items() {
             self.quantities(&item, schema.items());

@@ -109,9 +109,15 @@ pub(crate) fn merge(live: &mut Value, applied: &Value, schema: Schema<'_>) {
 fn merge_lists(live: &[Value], applied: &[Value], schema: Schema<'_>) -> Vec<Value> {
     let positions: BTreeMap<String, usize> = applied.iter().map(|item| schema.item_key(item)).zip(0..).collect();
     let live: Vec<_> = live.iter().map(|item| (positions.get(&schema.item_key(item)).copied(), item)).collect();
-    let shared: BTreeMap<usize, &Value> = live.iter().filter_map(|&(at, item)| Some((at?, item))).collect();
+    // The live item to merge with each applied one. Live duplicates are replaced instead.
+    let mut shared: BTreeMap<usize, Option<&Value>> = BTreeMap::new();
+    for &(position, item) in &live {
+        if let Some(at) = position {
+            shared.entry(at).and_modify(|first| *first = None).or_insert(Some(item));
+        }
+    }
     let merged = |at: usize| {
-        let mut item = shared.get(&at).map_or(Value::Null, |&item| item.clone());
+        let mut item = shared.get(&at).copied().flatten().cloned().unwrap_or_default();
         merge(&mut item, &applied[at], schema.items());
         item
     };

@@ -20,6 +20,9 @@ pub(crate) const ZERO: &str = "x-keep-zero";
 /// Marks a quantity. Its value is how many decimal places the server keeps.
 pub(crate) const QUANTITY: &str = "x-quantity-decimals";
 
+/// Marks the values of a map or the items of a list. Its value is what Go decodes a null to.
+pub(crate) const NULL_BECOMES: &str = "x-null-becomes";
+
 /// Constant defaults that the API server sets in code, as struct, field and JSON.
 const DEFAULTS: &[(&str, &str, &str)] = &[
     ("apps.DeploymentSpec", "replicas", "1"),
@@ -112,7 +115,13 @@ impl Struct {
 pub(super) fn expand(kind: &str) -> Value {
     for (prefix, name, keyword) in [("[]", "array", "items"), ("{}", "object", "additionalProperties")] {
         if let Some(inner) = kind.strip_prefix(prefix) {
-            return Value::from_iter([("type", name.into()), (keyword, expand(inner))]);
+            let mut element = expand(inner);
+            match inner {
+                "string" | "bytes" => element[NULL_BECOMES] = "".into(),
+                "quantity" => element[NULL_BECOMES] = "0".into(),
+                _ => {}
+            }
+            return Value::from_iter([("type", name.into()), (keyword, element)]);
         }
     }
     match kind {

@@ -15,7 +15,7 @@ use interpreter::{Bindings, compile, evaluate, on_large_stack};
 use kube_cel::cel::objects::OptionalValue;
 use kube_cel::cel::{Program, Value as Cel};
 use serde_json::Value;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use values::{Order, convert};
 
@@ -75,9 +75,7 @@ impl<'a> Node<'a> {
                 if self.schema.declares(name) { join(&self.path, name) } else { format!("{}[{name}]", self.path) };
             self.child(value, self.old.map(|old| &old[name]), self.schema.field(name), path).check(verdict);
         }
-        let keyed = self.old.filter(|_| self.schema.text("x-kubernetes-list-type") == "map");
-        let stored: BTreeMap<_, _> =
-            keyed.into_iter().flat_map(items).map(|it| (self.schema.item_key(it), it)).collect();
+        let stored = self.schema.items_by_key(self.old);
         for (at, item) in items(self.value).iter().enumerate() {
             let old = stored.get(&self.schema.item_key(item)).copied();
             self.child(item, old, self.schema.items(), format!("{}[{at}]", self.path)).check(verdict);

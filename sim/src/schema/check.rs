@@ -1,8 +1,10 @@
 //! Validates a value against a schema, without its CEL rules.
 
+use super::builtin::QUANTITY;
 use super::{NAME_FIELDS, Schema, items, join, pattern};
 use crate::status::Cause;
 use base64::prelude::{BASE64_STANDARD, Engine};
+use informer_core::__private::parse::quantity;
 use regex_lite::Regex;
 use serde_json::{Number, Value};
 use std::collections::BTreeSet;
@@ -36,11 +38,14 @@ pub(crate) fn check(value: &Value, old: Option<&Value>, schema: Schema<'_>, path
         Value::String(text) => check_string(text, schema, path, causes),
         Value::Array(list) => {
             check_count(list.len(), "Items", schema, path, causes);
+            let stored = schema.items_by_key(old);
             let mut keys = BTreeSet::new();
             for (at, item) in list.iter().enumerate() {
                 let path = format!("{path}[{at}]");
-                check(item, None, schema.items(), &path, causes);
-                if let Some(key) = schema.is_associative().then(|| keys.replace(schema.item_key(item))).flatten() {
+                let key = schema.is_associative().then(|| schema.item_key(item));
+                let old = key.as_ref().and_then(|key| stored.get(key).copied());
+                check(item, old, schema.items(), &path, causes);
+                if let Some(key) = key.and_then(|key| keys.replace(key)) {
                     causes.push(Cause::duplicate(path, &key[2..]));
                 }
             }
@@ -54,6 +59,32 @@ pub(crate) fn check(value: &Value, old: Option<&Value>, schema: Schema<'_>, path
             causes.extend(missing.map(|name| Cause::missing(join(path, name))));
         }
     }
+}
+
+/// Removes the duplicates from `causes` if any set or keyed list of the stored object has one, as a real server does.
+pub(crate) fn allow_stored_duplicates(old: Option<&Value>, schema: Schema<'_>, causes: &mut Vec<Cause>) {
+    let Some(old) = old.filter(|_| causes.iter().any(Cause::is_duplicate)) else { return };
+    let mut stored = Vec::new();
+    check(old, None, schema, "", &mut stored);
+    if stored.iter().any(Cause::is_duplicate) {
+        causes.retain(|cause| !cause.is_duplicate());
+    }
+}
+
+/// The path of the first quantity that does not parse. A field that equals its `old` value is accepted.
+pub(crate) fn malformed_quantity(value: &Value, old: Option<&Value>, schema: Schema<'_>, path: &str) -> Option<String> {
+    if !schema.0.is_object() || old == Some(value) {
+        return None;
+    }
+    if schema.0.get(QUANTITY).is_some() {
+        return quantity(value).is_none().then(|| path.to_owned());
+    }
+    let in_field = |(name, value): (&String, &Value)| {
+        malformed_quantity(value, old.and_then(|old| old.get(name)), schema.field(name), &join(path, name))
+    };
+    let in_item = |(at, item)| malformed_quantity(item, None, schema.items(), &format!("{path}[{at}]"));
+    let mut fields = value.as_object().into_iter().flatten();
+    fields.find_map(in_field).or_else(|| items(value).iter().enumerate().find_map(in_item))
 }
 
 /// Adds the violations of what a CRD declares for `metadata.name` and `generateName`, which [`check`] skips.

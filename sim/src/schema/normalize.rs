@@ -1,12 +1,12 @@
 //! Removes unknown and empty fields, fills in defaults, and rewrites quantities.
 
-use super::builtin::{ALWAYS, OMIT_EMPTY, QUANTITY};
+use super::builtin::{ALWAYS, NULL_BECOMES, OMIT_EMPTY, QUANTITY};
 use super::{Schema, join};
 use informer_core::__private::parse::canonical_quantity;
 use serde_json::{Value, json};
 
-/// Removes the nulls and zero values that the server does not store. Adds the paths of unknown fields to `unknown`, and
-/// removes those fields unless `keep_unknown` is set.
+/// Removes the nulls and zero values that the server does not store, and replaces the nulls that it stores as zero values. Adds
+/// the paths of unknown fields to `unknown`, and removes those fields unless `keep_unknown` is set.
 pub(crate) fn prune(value: &mut Value, schema: Schema<'_>, path: &str, keep_unknown: bool, unknown: &mut Vec<String>) {
     if let Value::Object(fields) = value {
         fields.retain(|name, value| {
@@ -31,6 +31,8 @@ pub(crate) fn prune(value: &mut Value, schema: Schema<'_>, path: &str, keep_unkn
         for (at, item) in items.iter_mut().enumerate() {
             prune(item, schema.items(), &format!("{path}[{at}]"), keep_unknown, unknown);
         }
+    } else if let (Value::Null, Some(zero)) = (&*value, schema.0.get(NULL_BECOMES)) {
+        value.clone_from(zero);
     }
 }
 

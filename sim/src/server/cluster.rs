@@ -34,6 +34,14 @@ impl Server {
         table.load(namespaces);
         server
     }
+
+    pub(crate) fn new_test_cluster(config: Config) -> Self {
+        let mut server = Server::new_cluster(config);
+        server.enable_garbage_collection();
+        server.enable_namespace_lifecycle();
+        server.checks_templates = true;
+        server
+    }
 }
 
 pub(super) fn system_seconds() -> u64 {

@@ -1,20 +1,17 @@
-//! The optional life cycle of namespaces: the admission plugin `NamespaceLifecycle`, and the namespace controller.
+//! The life cycle of namespaces in the test kit: the admission plugin `NamespaceLifecycle`, and the namespace controller.
 
 use super::Server;
 use super::delete::DeleteOptions;
 use super::garbage::draft;
 use super::route::Target;
+use crate::object::StoredObject;
 use crate::status::{Cause, Named, Status};
 use informer_core::Resource;
 use std::sync::Arc;
 
 impl Server {
-    pub(crate) fn enable_namespace_lifecycle(&mut self) {
+    pub(super) fn enable_namespace_lifecycle(&mut self) {
         self.namespaces = self.table_of(&Resource::cluster("", "v1", "namespaces", "Namespace"));
-    }
-
-    pub(crate) fn has_namespace_lifecycle(&self) -> bool {
-        self.namespaces.is_some()
     }
 
     /// True if only [`empty_namespaces`](Self::empty_namespaces) may remove the objects of this table.
@@ -45,7 +42,9 @@ impl Server {
     /// Deletes the contents of each terminating Namespace, and removes it once it is empty and has no finalizer.
     pub(super) fn empty_namespaces(&mut self) {
         let Some(at) = self.namespaces else { return };
-        for namespace in Arc::clone(self.tables[at].objects()).values().filter(|it| draft(it).is_terminating()) {
+        // This runs after each request, and the search is much faster than parsing each Namespace.
+        let is_terminating = |it: &StoredObject| it.json().contains("deletionTimestamp") && draft(it).is_terminating();
+        for namespace in Arc::clone(self.tables[at].objects()).values().filter(|it| is_terminating(it)) {
             let name = namespace.key().name();
             self.delete_contents(name);
             self.collect_garbage();

@@ -11,7 +11,7 @@ use crate::message::HttpRequest;
 use crate::object::{Draft, StoredObject};
 use crate::patch::fields::Changes;
 use crate::patch::managers::{Manager, Managers};
-use crate::schema::check::{applied_nulls, check, check_names};
+use crate::schema::check::{allow_stored_duplicates, applied_nulls, check, check_names, malformed_quantity};
 use crate::schema::normalize::{fill_defaults, prune, rewrite_quantities};
 use crate::schema::{Schema, take};
 use crate::status::{Cause, Named, Status};
@@ -24,6 +24,9 @@ const MAX_WARNINGS: usize = 32;
 
 /// The most characters in one warning.
 const MAX_WARNING_CHARS: usize = 256;
+
+/// As the real server quotes it.
+const QUANTITY_PATTERN: &str = "^([+-]?[0-9.]+)([eEinumkKMGTP]*[-+]?[0-9]*)$";
 
 /// The options of a create, update or patch.
 #[derive(Debug, Default)]
@@ -121,6 +124,7 @@ impl Server {
         let old_managed = old_managed.unwrap_or_default();
         let mut new = original.clone();
         self.normalize(target, &mut new, old, &options)?;
+        self.check_quantities(target, &new, old, &options)?;
 
         let table = &self.tables[target.table];
         let shape = &table.shape;
@@ -234,7 +238,7 @@ impl Server {
         Ok(())
     }
 
-    /// Returns warnings for the author of a test, about what is accepted here and may not be in a cluster.
+    /// Returns warnings for the author of a test, about the CEL rules that could not be evaluated.
     /// `nulls` are the violations by the nulls that were pruned from `new`.
     fn validate(
         &self,
@@ -246,8 +250,10 @@ impl Server {
         let shape = &self.tables[target.table].shape;
         let mut causes = Vec::new();
         check(new, old, shape.schema(), "", &mut causes);
+        #[cfg_attr(not(feature = "cel"), expect(unused_mut))]
         let mut doubts = Vec::new();
         if shape.custom {
+            allow_stored_duplicates(old, shape.schema(), &mut causes);
             // A required field that was null is not reported as missing too.
             causes.retain(|cause| nulls.iter().all(|null| null.field != cause.field));
             causes.extend(nulls);
@@ -270,17 +276,28 @@ impl Server {
             } else {
                 kinds::validate(shape.builtin_name(), new, old, shape.schema())
             };
-            if old.is_none_or(|old| old["spec"] != new["spec"]) {
-                for mistake in kinds::template::mistakes(shape.builtin_name(), new, shape.schema()) {
-                    let Target { namespace, name, .. } = target;
-                    doubts.push(format!(
-                        "a cluster would create no Pod for {} {namespace}/{name}: {mistake}",
-                        shape.kind
-                    ));
-                }
+            if self.checks_templates && old.is_none_or(|old| old["spec"] != new["spec"]) {
+                causes.extend(kinds::template::check(shape.builtin_name(), new, shape.schema()));
             }
         }
         if causes.is_empty() { Ok(doubts) } else { Err(Status::invalid(&self.by_kind(target), causes)) }
+    }
+
+    /// A real server fails to decode an object with a malformed quantity, so it never gets to validate it.
+    fn check_quantities(
+        &self,
+        target: &Target,
+        new: &Value,
+        old: Option<&Value>,
+        options: &WriteOptions,
+    ) -> Result<(), Status> {
+        let shape = &self.tables[target.table].shape;
+        if !self.checks_templates || shape.custom {
+            return Ok(());
+        }
+        let Some(path) = malformed_quantity(new, old, shape.schema(), "") else { return Ok(()) };
+        let why = format!("{path}: quantities must match the regular expression '{QUANTITY_PATTERN}'");
+        Err(if options.applied.is_some() { Status::internal(why) } else { self.undecodable(target, &why) })
     }
 
     fn undecodable(&self, target: &Target, why: &str) -> Status {

@@ -2,6 +2,7 @@
 
 use super::prepare::{WriteOptions, parse};
 use super::route::Target;
+use super::size::Oversize;
 use super::{Reply, Server};
 use crate::definition::{self, Definition};
 use crate::kinds;
@@ -137,8 +138,9 @@ impl Server {
             self.generate_name(target, &mut draft);
         }
         self.check_namespace(&Target { name: draft.name.clone(), ..target.clone() })?;
+        let oversize = Oversize::of(&options);
         let text = self.prepare(target, &draft, None, options)?;
-        let mut text = self.insert(target, self.read_draft(target, &text)?)?.json().to_owned();
+        let mut text = self.insert(target, self.read_draft(target, &text)?, oversize)?.json().to_owned();
         if self.dry_run {
             text = text.replacen(r#","resourceVersion":"0""#, "", 1);
         }
@@ -146,7 +148,12 @@ impl Server {
     }
 
     /// Names, checks and stores a new object.
-    fn insert(&mut self, target: &Target, mut draft: Draft<'_>) -> Result<Arc<StoredObject>, Status> {
+    fn insert(
+        &mut self,
+        target: &Target,
+        mut draft: Draft<'_>,
+        oversize: Oversize,
+    ) -> Result<Arc<StoredObject>, Status> {
         if draft.name.is_empty() && !draft.generate_name.is_empty() {
             self.generate_name(target, &mut draft);
         }
@@ -176,6 +183,7 @@ impl Server {
         if shape.generations && draft.generation.is_none() && counts {
             draft.generation = Some(1);
         }
+        self.fit_in_etcd(target, &mut draft, oversize)?;
         let object = self.store(target.table, &draft);
         self.warnings.extend(definition.iter().flat_map(|it| it.warnings.clone()));
         if let Some(definition) = definition.filter(|_| !self.dry_run) {
@@ -258,8 +266,9 @@ impl Server {
             draft.deleted.clone_from(&before.deleted);
         }
         draft.grace = draft.grace.or(before.grace);
+        let oversize = Oversize::of(&options);
         let text = self.prepare(target, &draft, Some(&old), options)?;
-        let object = self.overwrite(target, self.read_draft(target, &text)?, &before, &old)?;
+        let object = self.overwrite(target, self.read_draft(target, &text)?, &before, &old, oversize)?;
         Ok(Reply::Json { status: 200, text: object.json().to_owned() })
     }
 
@@ -298,6 +307,7 @@ impl Server {
         mut draft: Draft<'a>,
         before: &Draft<'a>,
         old: &Arc<StoredObject>,
+        oversize: Oversize,
     ) -> Result<Arc<StoredObject>, Status> {
         if draft.uid.is_empty() {
             draft.uid = old.uid().into();
@@ -305,9 +315,6 @@ impl Server {
         let causes = self.rules(target).validate_update(&draft, before, target.is_status());
         if !causes.is_empty() {
             return Err(Status::invalid(&self.by_kind(target), causes));
-        }
-        if target.table == self.crds() && !draft.same_spec(before) {
-            self.redefine(&draft, before, old)?;
         }
         let shape = &self.tables[target.table].shape;
         draft.created.clone_from(&before.created);
@@ -332,12 +339,16 @@ impl Server {
         if draft.same_object(before) {
             return Ok(Arc::clone(old));
         }
+        self.fit_in_etcd(target, &mut draft, oversize)?;
+        if target.table == self.crds() && !draft.same_spec(before) {
+            self.redefine(&draft, before, old)?;
+        }
         Ok(self.store(target.table, &draft))
     }
 
     // ---- For tests and tools ----
 
-    /// Creates or replaces an object exactly as given, status included. No schema, defaults or field ownership apply.
+    /// Creates or replaces an object exactly as given, status included. No schema, defaults, size limit or field ownership apply.
     ///
     /// A new object keeps its `uid`, `creationTimestamp` and deletion fields. An existing one can only be marked for
     /// deletion by [`delete`](Server::delete), and is then removed with its last finalizer. Returns the version of the
@@ -368,7 +379,7 @@ impl Server {
         let key = Key::new(&target.namespace, &target.name);
         let old = self.tables[table].get(key.as_str()).cloned();
         let object = match old {
-            None => self.insert(&target, draft)?,
+            None => self.insert(&target, draft, Oversize::Store)?,
             Some(old) if !draft.uid.is_empty() && draft.uid != old.uid() => {
                 let why = format!("it has uid {}, not {}; delete it first", old.uid(), draft.uid);
                 return Err(Status::conflict(&self.by_plural(&target), why));
@@ -380,7 +391,7 @@ impl Server {
                 if draft.generate_name.is_empty() {
                     draft.generate_name.clone_from(&before.generate_name);
                 }
-                self.overwrite(&target, draft, &before, &old)?
+                self.overwrite(&target, draft, &before, &old, Oversize::Store)?
             }
         };
         self.keep_warnings();

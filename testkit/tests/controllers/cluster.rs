@@ -22,6 +22,7 @@ macro_rules! on_both_servers {
 mod admission;
 mod cel;
 mod check;
+mod duplicates;
 mod fixtures;
 mod informer_shards;
 mod manager;
@@ -31,9 +32,12 @@ mod outage;
 mod plan;
 mod projection;
 mod projection_routes;
+mod raw;
 mod readiness;
 mod related_shards;
+mod sizes;
 mod stop;
+mod templates;
 mod validation;
 
 use crate::types::ConfigMap;

@@ -1,4 +1,4 @@
-//! With `enable_namespace_lifecycle`, the simulator creates and empties namespaces as a live cluster does.
+//! The simulator creates and empties namespaces as a live cluster does.
 
 use crate::types::ConfigMap;
 use informer_blocking::prelude::*;
@@ -10,7 +10,6 @@ fn map(name: &str) -> String {
 }
 
 fn lifecycle(cluster: &Cluster) {
-    cluster.enable_namespace_lifecycle();
     let phase = || cluster.get("namespaces", "web").unwrap().map(|mut it| it["status"]["phase"].take());
     for name in ["a", "held"] {
         cluster.apply(&map(name)).unwrap();
@@ -38,20 +37,9 @@ fn namespace_is_created_and_emptied() {
 }
 
 #[test]
-fn namespace_is_neither_created_nor_emptied_by_default() {
-    let cluster = Cluster::simulated().unwrap();
-    cluster.apply(&map("a")).unwrap();
-    assert_eq!(cluster.get("namespaces", "web").unwrap(), None);
-    cluster.apply("{apiVersion: v1, kind: Namespace, metadata: {name: web}}").unwrap();
-    cluster.delete("namespaces", "web").unwrap();
-    assert!(cluster.get("configmaps", "web/a").unwrap().is_some());
-}
-
-#[test]
 fn check_repeats_the_namespace_lifecycle() {
     let start = |factory: &Factory| Controller::new(factory.informer::<ConfigMap>()).start(|_, _| Ok(Outcome::done()));
     let cluster = Cluster::simulated().unwrap();
-    cluster.enable_namespace_lifecycle();
     cluster.apply(&map("a")).unwrap();
     let factory = cluster.factory().unwrap();
     start(&factory);

@@ -1,11 +1,45 @@
-//! The library's applies of children and of the status fit a CRD that has no nullable field, on both servers.
+//! Nulls on both servers: in built-in maps and lists, and in the library's applies to a CRD that has no nullable field.
 
+use super::raw::send;
 use informer_blocking::Child;
 use informer_blocking::prelude::*;
 use informer_testkit::Cluster;
 use serde_json::{Value, json};
 
 const PARTS: Resource = Resource::namespaced("a.io", "v1", "parts", "Part");
+
+on_both_servers!(null_among_strings_becomes_an_empty_string);
+
+fn null_among_strings_becomes_an_empty_string(cluster: Cluster) {
+    let get = |resource, name| cluster.get(resource, name).unwrap().unwrap();
+    let empty = json!({"a": ""});
+    cluster.apply(&definition()).unwrap();
+    let metadata = "metadata:\n  name: a\n  labels:\n    a:\n  annotations:\n    a:\n";
+    cluster.apply(&format!("apiVersion: a.io/v1\nkind: Part\n{metadata}")).unwrap();
+    for kind in ["ConfigMap", "Secret"] {
+        cluster.apply(&format!("apiVersion: v1\nkind: {kind}\n{metadata}data:\n  a:\n")).unwrap();
+        assert_eq!(get(kind, "a")["data"], empty, "{kind}");
+    }
+    for kind in ["Part", "ConfigMap", "Secret"] {
+        let metadata = get(kind, "a")["metadata"].take();
+        assert_eq!([&metadata["labels"], &metadata["annotations"]], [&empty; 2], "{kind}");
+    }
+
+    // An apply replaces a stored value, and a merge patch removes the key.
+    cluster.patch("configmaps", "a", &json!({"data": {"a": "b"}})).unwrap();
+    cluster.apply("{apiVersion: v1, kind: ConfigMap, metadata: {name: a}, data: {a: null}}").unwrap();
+    assert_eq!(get("configmaps", "a")["data"], empty);
+    cluster.patch("configmaps", "a", &json!({"data": {"a": null, "b": "c"}})).unwrap();
+    assert_eq!(get("configmaps", "a")["data"], json!({"b": "c"}));
+
+    let container = json!({"name": "a", "image": "a", "args": [null], "resources": {"limits": {"cpu": null}}});
+    let spec = json!({"nodeSelector": {"a": null}, "containers": [container]});
+    let pod = json!({"metadata": {"name": "a", "labels": {"a": null}}, "spec": spec});
+    let pod = send(&cluster, "POST", "/api/v1/namespaces/default/pods", &pod);
+    assert_eq!([&pod["metadata"]["labels"], &pod["spec"]["nodeSelector"]], [&empty; 2], "{pod}");
+    assert_eq!(pod["spec"]["containers"][0]["args"], json!([""]));
+    assert_eq!(pod["spec"]["containers"][0]["resources"]["limits"], json!({"cpu": "0"}));
+}
 
 /// Runs inside another test, which shares its real server.
 pub(super) fn check(cluster: &Cluster) {

@@ -72,6 +72,7 @@ impl Case {
             }))
         });
         let explorer = explorer.manifest(include_str!("bugs/crd.yaml"));
+        let explorer = explorer.manifest("{apiVersion: v1, kind: Namespace, metadata: {name: monitoring}}");
         self.steps.iter().fold(explorer, |explorer, &(name, change)| explorer.step(name, change))
     }
 }

@@ -1,4 +1,4 @@
-//! The reconcilers. Each one's bug and fix are at its test of `self.fixed`. Children have only metadata, for brevity.
+//! The reconcilers. Each one's bug and fix are at its test of `self.fixed`. Children are minimal, for brevity.
 
 use informer_blocking::Api;
 use informer_blocking::prelude::*;
@@ -46,13 +46,14 @@ pub(super) struct Operator {
 
 impl Operator {
     pub(super) fn new(client: Client, fixed: bool) -> Self {
-        let children = |plural, kind| Children(client.api_of(Resource::namespaced("", "v1", plural, kind)));
+        let children =
+            |plural, kind, body| Children { api: client.api_of(Resource::namespaced("", "v1", plural, kind)), body };
         Operator {
             fixed,
             databases: client.api(),
-            pods: children("pods", "Pod"),
-            volumes: children("persistentvolumeclaims", "PersistentVolumeClaim"),
-            secrets: children("secrets", "Secret"),
+            pods: children("pods", "Pod", json!({"spec": {"containers": [{"name": "db", "image": "db"}]}})),
+            volumes: children("persistentvolumeclaims", "PersistentVolumeClaim", json!({})),
+            secrets: children("secrets", "Secret", json!({})),
             scaling_down: Mutex::default(),
         }
     }
@@ -65,7 +66,7 @@ impl Operator {
             }
             // The name may belong to a newer Database by now, so go by uid.
             for volume in self.volumes.owned_by(db)? {
-                _ = self.volumes.0.delete(&volume.key(), DeleteOptions::default().with_uid(volume.uid()))?;
+                _ = self.volumes.api.delete(&volume.key(), DeleteOptions::default().with_uid(volume.uid()))?;
             }
             Ok(())
         };
@@ -96,7 +97,7 @@ impl Operator {
 
     pub(super) fn one_guard_for_two(&self, db: &Obj<Database>) -> Result {
         // Each Secret needs its own check, which `ensure` is.
-        if self.fixed || found(self.secrets.0.get(&child(db, "ca")))?.is_none() {
+        if self.fixed || found(self.secrets.api.get(&child(db, "ca")))?.is_none() {
             self.secrets.ensure(&child(db, "ca"), Some(db))?;
             self.secrets.ensure(&child(db, "tls"), Some(db))?;
         }
@@ -137,8 +138,7 @@ impl Operator {
             // With a fixed name, a repeated create fails harmlessly.
             self.pods.ensure(&child(db, "migrate"), Some(db))?;
         } else {
-            let pod = json!({"metadata": {"generateName": child(db, "migrate-").name()}});
-            self.pods.0.create(&db.metadata.namespace, &pod)?;
+            self.pods.create(&db.metadata.namespace, json!({"generateName": child(db, "migrate-").name()}))?;
         }
         self.databases.merge_patch_status(&db.key(), &json!({"status": {"migration": "started"}}))?;
         Ok(())
@@ -160,14 +160,24 @@ impl Operator {
 }
 
 /// The client for one kind of child.
-struct Children(Api<DynamicObject>);
+struct Children {
+    api: Api<DynamicObject>,
+    /// What each child has besides its metadata.
+    body: Value,
+}
 
 impl Children {
+    fn create(&self, namespace: &str, metadata: Value) -> Result<(), Error> {
+        let mut object = self.body.clone();
+        object["metadata"] = metadata;
+        self.api.create(namespace, &object).map(drop)
+    }
+
     fn ensure(&self, key: &Key, owner: Option<&Obj<Database>>) -> Result {
         let owners = Vec::from_iter(owner.map(controller_reference).transpose()?);
-        match self.0.create(key.namespace(), &json!({"metadata": {"name": key.name(), "ownerReferences": owners}})) {
+        match self.create(key.namespace(), json!({"name": key.name(), "ownerReferences": owners})) {
             Err(error) if !error.is_already_exists() => Err(error.into()),
-            Ok(_) | Err(_) => Ok(()),
+            Ok(()) | Err(_) => Ok(()),
         }
     }
 
@@ -176,7 +186,7 @@ impl Children {
     }
 
     fn owned_by(&self, db: &Obj<Database>) -> Result<Vec<Obj<DynamicObject>>> {
-        let all = self.0.list(&db.metadata.namespace, &ListOptions::default())?.items.into_iter();
+        let all = self.api.list(&db.metadata.namespace, &ListOptions::default())?.items.into_iter();
         let owned = all.filter(|it| it.metadata().owner_references.iter().any(|owner| owner.uid == db.metadata.uid));
         Ok(owned.filter_map(Obj::of).collect())
     }
@@ -187,7 +197,7 @@ impl Children {
     }
 
     fn delete(&self, key: &Key) -> Result {
-        found(self.0.delete(key, DeleteOptions::default())).map(drop)
+        found(self.api.delete(key, DeleteOptions::default())).map(drop)
     }
 }
 

@@ -104,9 +104,9 @@ fn json_len(value: &Value) -> usize {
 fn protobuf_len(value: &Value, schema: Schema<'_>) -> usize {
     // A tag takes at least one byte, and so does a length or a number.
     let field = |bytes: usize| 2 + bytes;
-    let member = |value: &Value, schema: Schema<'_>| match value {
-        Value::Array(list) => list.iter().map(|item| field(protobuf_len(item, schema.items()))).sum(),
-        _ => field(protobuf_len(value, schema)),
+    let member = |value: &Value, schema: Schema<'_>| match value.as_array() {
+        Some(list) => list.iter().map(|item| field(protobuf_len(item, schema.items()))).sum(),
+        None => field(protobuf_len(value, schema)),
     };
     match value {
         // An unknown field, which a real server drops.

@@ -22,6 +22,7 @@ fn rules_give_their_verdicts(cluster: Cluster) {
     // A real server takes a moment to use the new schema.
     assert!((0..10_000).any(|number| apply(&cluster, &format!("probe-{number}"), "small: [50]").is_err()));
     apply(&cluster, "legacy", "small: [50], class: a").expect("an unchanged value is not checked again");
+    assert!(apply(&cluster, "a.b", "class: a").unwrap_err().to_string().ends_with("wrong name"));
 
     let mut wrong = Vec::new();
     for (number, line) in CASES.lines().enumerate() {

@@ -14,6 +14,7 @@ spec:
         type: object
         x-kubernetes-validations:
         - {rule: "!has(self.prefix) || self.metadata.name.startsWith(self.prefix)", message: wrong prefix}
+        - {rule: "self.metadata.name.matches('^[a-z][-a-z0-9]{0,51}$')", message: wrong name}
         properties:
           prefix: {type: string, maxLength: 9}
           small:

@@ -54,7 +54,8 @@ fn heavy_database_of_the_children_page_passes() {
         let claim = json!({"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": spec["size"]}}});
         set["spec"]["volumeClaimTemplates"] = json!([{"metadata": {"name": "data"}, "spec": claim}]);
         cx.apply_child(db, Child::new(set).recreate_orphaning().release("/spec/template/spec/containers/a/resources"))?;
-        let init = object(JOBS, "a", json!({"spec": {"template": pod(&json!("init"))}}));
+        let mut init = object(JOBS, "a", json!({"spec": {"template": pod(&json!("init"))}}));
+        init["spec"]["template"]["spec"]["restartPolicy"] = "Never".into();
         cx.apply_child(db, Child::new(init).run_once())?;
         Ok(cx.prune_children(db)?)
     });

@@ -2,7 +2,8 @@
 
 # The oldest supported version, the first that compresses streaming lists, and the newest. The simulator imitates 1.36, so it is not compared with these.
 other_version=(ignored_tests --skip ::slow_ --skip live:: --skip compare::)
-long 1.30 optional "Kubernetes 1.30" on_kubernetes 1.30 "${other_version[@]}" --skip servers_shard_selector --skip immutable_table
+long 1.30 optional "Kubernetes 1.30" on_kubernetes 1.30 "${other_version[@]}" --skip servers_shard_selector --skip immutable_table \
+    --skip cel::real --skip duplicates::real
 long 1.30 optional "webhooks on 1.30" on_kubernetes 1.30 real_server_webhooks
 for version in v1.37.3 v1.38.0-rc.0; do
     minor=${version:1:4}

@@ -20,9 +20,9 @@ macro_rules! on_both_servers {
 }
 
 mod admission;
-#[cfg(feature = "cel")]
 mod cel;
 mod check;
+mod duplicates;
 mod fixtures;
 mod informer_shards;
 mod manager;
@@ -32,9 +32,12 @@ mod outage;
 mod plan;
 mod projection;
 mod projection_routes;
+mod raw;
 mod readiness;
 mod related_shards;
+mod sizes;
 mod stop;
+mod templates;
 mod validation;
 
 use crate::types::ConfigMap;

@@ -3,6 +3,9 @@
 use super::*;
 use informer_core::store::checkpoint::Saved;
 use informer_core::{Object, Version};
+use informer_runtime::__private::{AfterSave, SaveWait, Wait, enqueuing_handler};
+use informer_runtime::handler::Step;
+use informer_runtime::workqueue::WorkQueue;
 
 fn built(json: &str) -> Obj<DynamicObject> {
     Obj::of(DynamicObject::decode(json.as_bytes(), &pods()).unwrap()).unwrap()
@@ -132,6 +135,28 @@ fn deleted_object_is_released_without_a_save_once_the_handler_has_processed_it()
     driver.watch("MODIFIED", "b", 7, "");
     driver.drive.rest();
     assert!(object.upgrade().is_none());
+}
+
+#[test]
+fn queued_deletion_stays_in_the_saved_state_if_its_worker_reads_a_recreated_object() {
+    let factory = factory();
+    let informer = factory.informer(spec().schema("pods")).unwrap();
+    let queue = WorkQueue::new();
+    let (_registration, mut handler) = enqueuing_handler(&informer, &queue);
+    let mut driver = TestDriver::take(&factory);
+    driver.list(&["a"]);
+    driver.watch("DELETED", "a", 6, "");
+    while handler.step() == Step::Delivered {}
+
+    let mut save = SaveWait::new(&informer, AfterSave::Drain);
+    assert!(!save.poll(&factory, false).unwrap());
+    driver.process(IoEvent::Tick);
+    driver.watch("ADDED", "a", 7, "");
+    queue.try_get().unwrap().done();
+    while handler.step() == Step::Delivered {}
+
+    assert!(save.poll(&factory, false).unwrap());
+    assert_eq!(format!("{:?}", save.finish().unwrap().objects()), "[web/a@5]");
 }
 
 #[test]

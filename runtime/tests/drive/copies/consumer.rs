@@ -4,8 +4,9 @@ use super::server::matches_filter;
 use informer_core::listener::{Notification, Overflow, Recreated};
 use informer_core::queue::Limiter;
 use informer_core::rng::Rng;
+use informer_core::store::checkpoint::Saved;
 use informer_core::time::Duration;
-use informer_core::{DynamicObject, Key, Obj};
+use informer_core::{DynamicObject, Key, Obj, Version};
 use informer_runtime::__private::{enqueuing_handler, with_filter};
 use informer_runtime::cache::lister::Lister;
 use informer_runtime::events::acked::{Item, ItemOptions, ItemSource, NextItem};
@@ -221,6 +222,16 @@ impl Consumer {
                 }
                 true
             }
+        }
+    }
+
+    /// Excuses what a worker has read after the state was taken. Workers read the live cache, and no run reports the
+    /// deletion of an object that was created after the last save.
+    pub(super) fn forget_objects_after(&self, saved: &Saved<DynamicObject>) {
+        if matches!(self.way, Way::Queue) {
+            let is_saved = |key: &str| saved.objects().iter().any(|pod| pod.key().as_str() == key);
+            let is_newer = |version: &str| saved.version().is_before(&Version::new(version));
+            self.copy.0.lock().unwrap().retain(|key, version| is_saved(key) || !is_newer(version));
         }
     }
 

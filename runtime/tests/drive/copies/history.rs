@@ -202,6 +202,9 @@ impl History {
 
     fn restart(&mut self, saved: Saved<DynamicObject>) {
         self.steps.push(format!("the program stops, and has saved {:?}", saved.objects()));
+        for consumer in &self.consumers {
+            consumer.forget_objects_after(&saved);
+        }
         self.run.has_outage = true;
         for _ in 0..self.rng.below(4) {
             self.change();

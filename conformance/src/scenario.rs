@@ -231,6 +231,8 @@ pub struct InformerSpec {
     pub min_watch_timeout_ms: u64,
     /// If true, one object that fails to decode fails the whole list or watch.
     pub strict_decode: bool,
+    /// If true, a first list in pages accepts any version, as client-go's always does.
+    pub allow_stale_first_list: bool,
 }
 
 impl Default for InformerSpec {
@@ -245,6 +247,7 @@ impl Default for InformerSpec {
             indexes: vec![IndexName::Namespace],
             min_watch_timeout_ms: 300_000,
             strict_decode: false,
+            allow_stale_first_list: false,
         }
     }
 }

@@ -41,6 +41,7 @@ pub fn config(scenario: &Scenario) -> InformerConfig {
     reflector.namespace.clone_from(&spec.namespace);
     reflector.label_selector.clone_from(&spec.label_selector);
     reflector.field_selector.clone_from(&spec.field_selector);
+    reflector.allow_stale_first_list = spec.allow_stale_first_list;
     reflector.strategy = match spec.list_strategy {
         ListStrategy::Auto => reflector::ListStrategy::Auto,
         ListStrategy::Streaming => reflector::ListStrategy::Streaming,

@@ -46,17 +46,18 @@ type Resource struct {
 }
 
 // InformerSpec is how the informer is set up. What client-go's shared informer has no knob for (minWatchTimeoutMs,
-// strictDecode) is read and changes nothing.
+// strictDecode, allowStaleFirstList) is read and changes nothing.
 type InformerSpec struct {
-	Namespace         *string
-	LabelSelector     *string
-	FieldSelector     *string
-	ListStrategy      string
-	PageSize          int64
-	ResyncMs          int64
-	Indexes           []string
-	MinWatchTimeoutMs int64
-	StrictDecode      bool
+	Namespace           *string
+	LabelSelector       *string
+	FieldSelector       *string
+	ListStrategy        string
+	PageSize            int64
+	ResyncMs            int64
+	Indexes             []string
+	MinWatchTimeoutMs   int64
+	StrictDecode        bool
+	AllowStaleFirstList bool
 }
 
 // HandlerSpec is one event handler. client-go's buffers have no bound, so overflow changes nothing.

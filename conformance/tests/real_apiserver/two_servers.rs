@@ -8,6 +8,7 @@ use crate::soak::editor::Editor;
 use crate::soak::etcd::{JSON_STORAGE, Watch};
 use crate::soak::history::{History, Kind};
 use crate::soak::replica::{on_threads, on_tokio};
+use informer_blocking::caching::ListStrategy;
 use informer_blocking::prelude::*;
 use informer_blocking::{ElectionEvent, Observed};
 use informer_core::rng::Rng;
@@ -90,6 +91,36 @@ fn two_servers_with_a_lagging_watch_cache_cause_no_rollback_or_duplicate() {
     let mut scene = Scene::new(&servers, NOT_WAITING);
     scene.fail_over_with_late_children().replica.stop();
     assert!(scene.has_duplicate());
+}
+
+#[test]
+#[ignore = "needs a real API server"]
+fn first_list_in_pages_from_a_lagging_server_has_every_earlier_write() {
+    let servers = Servers::start();
+    let path = format!("/api/v1/namespaces/{WAITING}/configmaps");
+    // The watch cache must be ready before it can lag.
+    servers.lagging.admin().must("GET", &format!("{path}?resourceVersion=0"), "");
+    servers.etcd.hold(&CHILDREN);
+    servers.current.admin().must("POST", &path, r#"{"metadata": {"name": "new"}}"#);
+
+    let start = |spec: InformerSpec<DynamicObject>| {
+        let factory = Factory::new(Client::connect(servers.lagging.config("admin")).unwrap());
+        let lister = factory.informer_with(spec).lister();
+        factory.start();
+        (factory, move || lister.get(&Key::new(WAITING, "new")).is_some())
+    };
+    let paged = || InformerSpec::of("configmaps".parse().unwrap()).strategy(ListStrategy::Paged);
+    let (stale, has_object) = start(paged().allow_stale_first_list());
+    stale.synced(PATIENCE).unwrap();
+    assert!(!has_object(), "the server does not lag");
+
+    // Depending on its version, the server reads etcd or fails the list.
+    let (consistent, has_object) = start(paged());
+    if consistent.synced(LONG_EXPOSURE).is_err() {
+        servers.etcd.release();
+        consistent.synced(PATIENCE).unwrap();
+    }
+    assert!(has_object());
 }
 
 /// The fields are dropped in this order, so that no server outlasts what it connects to.

@@ -46,6 +46,8 @@ pub struct ReflectorConfig {
     pub shard: Option<Shard>,
     /// How the state is read.
     pub strategy: ListStrategy,
+    /// Lets a first list in pages come from the server's cache, which may lag. By default it is a consistent read.
+    pub allow_stale_first_list: bool,
     /// Objects per page of a list; 0 disables paging.
     pub page_size: u32,
     /// The `timeoutSeconds` of each watch is random, between this and twice this. Clamped to between a second and a
@@ -70,6 +72,7 @@ impl ReflectorConfig {
             field_selector: None,
             shard: None,
             strategy: ListStrategy::Auto,
+            allow_stale_first_list: false,
             page_size: 500,
             min_watch_timeout: Duration::from_secs(300),
             limits: Limits::default(),

@@ -12,8 +12,11 @@ use alloc::string::{String, ToString};
 pub(super) struct Cursor {
     /// Empty before the first list.
     version: Version,
-    /// The next list must request the newest state, because the server cannot serve `version` or may be stale at it.
+    /// The next list must request the newest state: it is the first, or the server cannot serve `version` or may be
+    /// stale at it.
     needs_latest: bool,
+    /// Without a version, a list may request any state. That also applies to each poll of a resource without versions.
+    allows_stale: bool,
     /// The last list returned exactly the version that we requested, and no watch has advanced the cursor since.
     was_echoed: bool,
     /// The server was restored to an older state. Until a list of this attempt or a later one is committed, a cached
@@ -27,8 +30,8 @@ impl Cursor {
     pub(super) fn new(config: &ReflectorConfig) -> Self {
         Cursor {
             version: Version::default(),
-            // A shard's first list must contain the writes of its previous holder.
-            needs_latest: config.shard.is_some(),
+            needs_latest: !config.allow_stale_first_list,
+            allows_stale: config.allow_stale_first_list,
             was_echoed: false,
             distrusted_until: None,
             has_found_rollback: false,
@@ -76,7 +79,7 @@ impl Cursor {
 
     /// How fresh a list must be to replace the cache. This is client-go's `relistResourceVersion`.
     pub(super) fn freshness(&self) -> Freshness {
-        if self.needs_latest {
+        if self.needs_latest || (self.version.is_unset() && !self.allows_stale) {
             Freshness::Latest
         } else if self.version.is_unset() {
             Freshness::Any
@@ -136,7 +139,7 @@ impl Cursor {
 /// How fresh the state that a list requests must be.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) enum Freshness {
-    /// Any state that the server has cached. Used for the first list.
+    /// Any state that the server has cached. Used for a first list that may be stale.
     Any,
     /// At least as new as this version.
     NotOlder(Version),

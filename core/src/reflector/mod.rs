@@ -265,7 +265,7 @@ impl Reflector {
         }
     }
 
-    /// Records that the cache was preloaded at `version`, so the first list is requested like a relist.
+    /// Records that the cache was preloaded at `version`, so the first list is compared with it like a relist.
     pub(crate) fn preloaded(&mut self, version: Version) {
         // The number of objects is unknown, so assume that there are some.
         self.presence.listed(1);

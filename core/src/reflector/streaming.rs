@@ -86,7 +86,7 @@ impl Reflector {
     pub(super) fn begin_stream(&mut self, now: Time) {
         let freshness = self.freshness();
         let version = match &freshness {
-            // The first streaming list is a consistent read. Unlike a paged one, that costs the server nothing extra.
+            // A consistent streaming list costs the server nothing extra, so a stale one is never requested.
             Freshness::Any | Freshness::Latest => "".into(),
             Freshness::NotOlder(version) => version.to_string(),
         };

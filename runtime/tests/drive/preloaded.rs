@@ -22,7 +22,7 @@ fn saved_state_is_readable_at_once_and_handlers_receive_the_difference() {
     assert_eq!(informer.lister().namespace("web").list().len(), 3, "indexes have it, too");
     let mut driver = TestDriver::take(&factory);
     let (sent, _) = driver.process(IoEvent::Start);
-    assert_eq!(sent[0].target(), "/api/v1/pods?resourceVersion=9");
+    assert_eq!(sent[0].target(), "/api/v1/pods?limit=500");
     assert!(!informer.has_synced() && drain_events(&mut deliveries).is_empty() && factory.lagging().len() == 1);
 
     driver.respond_to_list("12", &[object("a", "3", ""), object("b", "10", ""), object("d", "11", "")]);

@@ -177,7 +177,7 @@ fn b098_cluster_scoped_specs_with_different_namespaces_share_one_informer() {
     let handlers = same.each_ref().map(|informer| informer.channel(HandlerOptions::default()));
     let mut driver = TestDriver::take(&factory);
     let (sent, _) = driver.process(IoEvent::Start);
-    assert_eq!(sent[0].target(), "/api/v1/nodes?limit=500&resourceVersion=0");
+    assert_eq!(sent[0].target(), "/api/v1/nodes?limit=500");
     driver.respond_to_list_of("Node", "5", &["a", "b", "c", "d"].map(|name| node(name, "5")));
     for (informer, (_, mut deliveries)) in same.iter().zip(handlers) {
         assert_eq!(informer.lister().list().len(), 4);

@@ -113,6 +113,24 @@ fn repeated_mutation_checks_all_run() {
 }
 
 #[test]
+fn first_list_is_consistent_unless_a_stale_one_is_allowed() {
+    let version = |factory: FactoryCore, spec| {
+        factory.informer::<DynamicObject>(spec).unwrap();
+        TestDriver::take(&factory).process(IoEvent::Start).0[0].query_value("resourceVersion").map(String::from)
+    };
+    assert_eq!(version(factory(), spec()), None);
+    assert_eq!(version(factory(), spec().allow_stale_first_list()).unwrap(), "0");
+    assert_eq!(version(with_defaults(&InformerDefaults::new().allow_stale_first_list()), spec()).unwrap(), "0");
+
+    let member = factory_with(FactoryOptions::default().member_cluster());
+    assert_eq!(version(member, spec().allow_stale_first_list()), None);
+
+    let shared = factory();
+    shared.informer(spec().allow_stale_first_list()).unwrap();
+    assert!(matches!(shared.informer(spec()), Err(Error::Conflict(_))));
+}
+
+#[test]
 fn defaults_fill_in_what_the_spec_leaves_open() {
     let defaults = InformerDefaults::new()
         .namespace("shop")

@@ -182,7 +182,7 @@ fn b134_informer_requested_after_the_start_is_reported_and_started_by_the_next()
     );
     let mut second = TestDriver::take(&factory);
     let (sent, _) = second.process(IoEvent::Start);
-    assert_eq!(sent[0].target(), "/api/v1/namespaces/other/pods?limit=500&resourceVersion=0");
+    assert_eq!(sent[0].target(), "/api/v1/namespaces/other/pods?limit=500");
     assert!(factory.take_unstarted().is_empty(), "nothing is started twice");
 }
 

@@ -184,7 +184,7 @@ fn strict_decode_fails_a_list_with_an_undecodable_object() {
         assert!(world.failure().message.starts_with("ns/bad at version 3 cannot be used: "), "{}", world.failure());
         assert!(!world.failure().quarantined && world.failure().to_string().starts_with("pods: the list failed ("));
         world.back_off(step);
-        assert_eq!(world.request(), "/api/v1/pods?limit=500&resourceVersion=0");
+        assert_eq!(world.request(), "/api/v1/pods?limit=500");
     }
     world.send_response(200, &list("6", &[("a", "4")]));
     assert_eq!((world.stored().join(""), world.watch_version()), ("ns/a@4".into(), "6".into()));

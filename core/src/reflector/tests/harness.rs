@@ -126,7 +126,7 @@ impl World {
     /// Has listed `a` at version 4, and has sent a watch from version 5.
     pub(super) fn opening() -> Self {
         let mut world = World::listing();
-        assert_eq!(world.request(), "/api/v1/pods?limit=500&resourceVersion=0");
+        assert_eq!(world.request(), "/api/v1/pods?limit=500");
         world.send_response(200, &list("5", &[("a", "4")]));
         assert!(world.request().starts_with("/api/v1/pods?watch=true"));
         assert_eq!(world.phase(), Phase::Opening);

@@ -75,7 +75,7 @@ fn error_body_times_out_after_5s_and_its_code_is_used() {
 fn list_backoff_grows_to_30s_and_pages_do_not_reset_it() {
     let mut world = World::listing();
     for step in [800, 1_600, 3_200, 6_400, 12_800, 25_600, 30_000, 30_000] {
-        assert_eq!(world.request(), "/api/v1/pods?limit=500&resourceVersion=0");
+        assert_eq!(world.request(), "/api/v1/pods?limit=500");
         world.send_response(200, &page("5", "next", &[("a", "1")]));
         assert_eq!(world.request(), "/api/v1/pods?limit=500&continue=next");
         world.send_response(500, "");
@@ -126,7 +126,7 @@ fn broken_truncated_or_invalid_list_backs_off() {
         assert_eq!(world.failure().code, code);
         world.back_off(800);
         let again = world.sent();
-        assert_eq!(again.target(), "/api/v1/pods?limit=500&resourceVersion=0");
+        assert_eq!(again.target(), "/api/v1/pods?limit=500");
         assert_eq!(again.refresh_credentials, code == 401, "{code}");
     }
 }
@@ -156,7 +156,7 @@ fn page_size_shrinks_after_the_server_has_aborted_a_slow_response() {
     let mut world = World::listing();
     world.request();
     for (objects, millis, step, query) in
-        [(200, 1_000, 800, "500&resourceVersion=0"), (200, 30_000, 1_600, "50"), (10, 30_000, 3_200, "20")]
+        [(200, 1_000, 800, "500"), (200, 30_000, 1_600, "50"), (10, 30_000, 3_200, "20")]
     {
         world.head(200);
         world.pass(millis);
@@ -216,16 +216,31 @@ fn expired_continue_token_relists_immediately_without_paging() {
     world.send_response(200, &page("5", "x", &[("gone", "1")]));
     world.request();
     world.send_response(410, &status(410, "Expired"));
-    assert_eq!(world.request(), "/api/v1/pods?resourceVersion=0");
+    assert_eq!(world.request(), "/api/v1/pods");
     world.send_response(200, &list("9", &[("a", "8")]));
     assert_eq!(world.watch_version(), "9");
     assert_eq!(world.stored(), ["ns/a@8"], "the aborted list left nothing");
 }
 
 #[test]
+fn first_list_is_consistent_unless_a_stale_one_is_allowed() {
+    for (is_allowed, fresh, preloaded) in
+        [(false, "limit=500", "limit=500"), (true, "limit=500&resourceVersion=0", "resourceVersion=9")]
+    {
+        let mut config = config(ListStrategy::Paged);
+        config.reflector.allow_stale_first_list = is_allowed;
+        let worlds = [(World::with(config.clone(), 7), fresh), (World::preloaded(config, 7, &[], "9"), preloaded)];
+        for (mut world, query) in worlds {
+            world.input(Input::Start);
+            assert_eq!(world.request(), std::format!("/api/v1/pods?{query}"));
+        }
+    }
+}
+
+#[test]
 fn expired_token_of_an_unpaged_list_backs_off() {
     let mut world = World::listing();
-    for want in ["?limit=500&resourceVersion=0", "?resourceVersion=0", "?limit=500", ""] {
+    for want in ["?limit=500", ""] {
         assert_eq!(world.request(), std::format!("/api/v1/pods{want}"));
         world.send_response(200, &page("5", "x", &[]));
         world.request();
@@ -461,9 +476,7 @@ fn continue_token_in_a_status_is_never_followed() {
         let mut world = World::listing();
         world.send_response(200, &page("5", "next", &[("a", "4")]));
         world.send_response(code, gone);
-        assert_eq!(world.request(), "/api/v1/pods?resourceVersion=0", "{code}: unpaged, from the beginning");
-        world.send_response(code, gone);
-        assert_eq!(world.request(), "/api/v1/pods?limit=500", "{code}");
+        assert_eq!(world.request(), "/api/v1/pods", "{code}: unpaged, from the beginning");
         world.send_response(code, gone);
         world.back_off(800);
         assert_eq!(world.request(), "/api/v1/pods?limit=500", "{code}");

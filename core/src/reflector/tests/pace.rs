@@ -21,8 +21,8 @@ use std::vec::Vec;
 /// paged list of the newest state if that was expired or stale; an unpaged list if a token expired; and the watch.
 const ROUND: u64 = 5;
 
-/// One round may have an extra request: the first list may request any state, paged and then unpaged, before it
-/// requests the newest.
+/// One round may have an extra request: a first list that may be stale requests any state, paged and then unpaged,
+/// before it requests the newest.
 const FIRST: u64 = 1;
 
 /// A version probe and the watch after it. The probe may directly follow another watch.
@@ -252,7 +252,10 @@ fn failing() -> Vec<Reply> {
 
 #[test]
 fn longest_possible_round_equals_the_bound() {
-    let mut world = World::streaming();
+    let mut config = config(ListStrategy::Auto);
+    config.reflector.allow_stale_first_list = true;
+    let mut world = World::with(config, 7);
+    world.input(Input::Start);
     let expires_behind_its_first_page = |world: &mut World| {
         world.send_response(200, &page("5", "next", &[]));
         world.send_response(410, "");

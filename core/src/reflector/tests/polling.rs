@@ -20,7 +20,7 @@ fn resource_without_versions_is_polled_and_only_changes_are_notified() {
     ] {
         assert_eq!((world.phase(), world.informer.health().degraded_since), (Phase::Polling, None));
         assert!((30..38).contains(&world.wake().as_secs()));
-        assert_eq!(world.request(), "/api/v1/pods?limit=500&resourceVersion=0");
+        assert_eq!(world.request(), "/api/v1/pods?limit=500");
         world.send_response(200, &body);
         assert_eq!(world.delivered(1).join(", "), notified);
     }

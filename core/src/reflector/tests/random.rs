@@ -198,6 +198,7 @@ fn config_of(strategy: ListStrategy, seed: u64) -> InformerConfig {
     if seed % 2 == 0 {
         config.reflector.tuning.version_probe = Duration::from_secs(3);
     }
+    config.reflector.allow_stale_first_list = seed % 5 < 2;
     if seed % 3 == 0 {
         config.queue = QueueKind::DeltaFifo;
     }

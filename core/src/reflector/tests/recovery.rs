@@ -149,7 +149,7 @@ fn streaming_list_that_ends_idle_is_not_retried() {
     world.head(200);
     world.pass(10_000);
     world.close();
-    assert_eq!(world.request(), "/api/v1/pods?limit=500&resourceVersion=0");
+    assert_eq!(world.request(), "/api/v1/pods?limit=500");
 }
 
 #[test]

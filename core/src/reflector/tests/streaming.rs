@@ -53,7 +53,7 @@ fn streaming_list_has_the_timeouts_of_a_list() {
     assert!(world.sent().fresh_connection);
     world.sleep(10_000, "connecting");
     world.back_off(1_600);
-    assert_eq!(world.request(), "/api/v1/pods?limit=500&resourceVersion=0", "three tries without an end marker");
+    assert_eq!(world.request(), "/api/v1/pods?limit=500", "three tries without an end marker");
     let mut world = World::new(ListStrategy::Streaming);
     world.input(Input::Start);
     world.head(200);
@@ -90,7 +90,7 @@ fn three_missing_end_markers_disable_streaming() {
         assert_eq!(world.failure().reason, "StreamingListUnsupported");
         world.back_off(step);
     }
-    assert_eq!(world.request(), "/api/v1/pods?limit=500&resourceVersion=0");
+    assert_eq!(world.request(), "/api/v1/pods?limit=500");
     world.send_response(200, &list("9", &[]));
     assert!(world.store.is_empty());
     world.send_response(410, "");
@@ -119,7 +119,7 @@ fn unsupported_streaming_list_is_requested_once() {
         let mut world = World::streaming();
         world.send_response(code, "");
         assert_eq!(world.failure().retry_in, Some(Duration::ZERO));
-        assert_eq!(world.request(), "/api/v1/pods?limit=500&resourceVersion=0", "{code}");
+        assert_eq!(world.request(), "/api/v1/pods?limit=500", "{code}");
         world.send_response(200, &list("9", &[]));
         world.send_response(410, "");
         world.back_off(800);
@@ -133,7 +133,7 @@ fn other_errors_fall_back_to_pages_for_one_list() {
         let mut world = World::streaming();
         world.send_response(code, "");
         let pages = world.sent();
-        assert_eq!(pages.target(), "/api/v1/pods?limit=500&resourceVersion=0", "{code}");
+        assert_eq!(pages.target(), "/api/v1/pods?limit=500", "{code}");
         assert_eq!(pages.refresh_credentials, code == 401);
         world.send_response(500, "");
         world.back_off(800);
@@ -158,7 +158,7 @@ fn other_errors_fall_back_to_pages_for_one_list() {
     for fault in faults {
         let mut world = World::streaming();
         fault(&mut world);
-        assert_eq!(world.request(), "/api/v1/pods?limit=500&resourceVersion=0");
+        assert_eq!(world.request(), "/api/v1/pods?limit=500");
     }
 }
 
@@ -176,7 +176,7 @@ fn streaming_list_backs_off_from_an_overloaded_server() {
     assert_eq!(world.stream_version().as_deref(), Some(""));
     world.send_response_later(422, "2");
     world.back_off_in(2_000, 2_500);
-    assert_eq!(world.request(), "/api/v1/pods?limit=500&resourceVersion=0", "no streaming list follows the delay");
+    assert_eq!(world.request(), "/api/v1/pods?limit=500", "no streaming list follows the delay");
 }
 
 #[test]

@@ -47,7 +47,7 @@ pub struct FactoryOptions {
     pub(crate) client: Option<AnyClient>,
     /// For a shard: the informers of its manager.
     pub(crate) parent: Weak<InformerRegistry>,
-    /// First lists are consistent reads, and controllers wait until the manager has confirmed the caches.
+    /// Controllers wait until the manager has confirmed the caches.
     pub(crate) needs_fresh_caches: bool,
     /// Set by `ManagerOptions::standby_on_lease_loss`.
     pub(crate) rejoins: bool,
@@ -83,8 +83,6 @@ impl FactoryOptions {
     ///   behind too. So is a cache that was running before the failover, and becomes a source after it.
     /// - The member's responses are not taken for the hub's. Its 403 is no missing permission of the operator, and an
     ///   object with the parent's kind and name is not the parent.
-    ///
-    /// Each first list of a member is a consistent read, so it has what an earlier leader wrote.
     ///
     /// Check [`is_readable`](crate::informer::InformerHandle::is_readable) before you read such a cache. A reconcile
     /// that reads a cache that is behind cannot write, and is retried. **That guard misses a read on a spawned task or

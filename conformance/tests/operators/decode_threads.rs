@@ -8,7 +8,9 @@ use informer_tokio::prelude::*;
 use informer_tokio::{FactoryOptions, Lister};
 use serde::Deserialize;
 use serde_json::json;
+use std::cell::RefCell;
 use std::collections::HashSet;
+use std::sync::Arc;
 use std::thread::{self, ThreadId};
 use test_support::eventually;
 
@@ -118,4 +120,29 @@ fn updates_of_a_heavy_cache_reach_the_driver_too_on_threads() {
     let (of_small, of_large) = threads_of_updates(&cluster, &small, &large);
     assert_eq!(of_small, [None].into());
     assert_eq!(of_large.len(), 3, "{of_large:?}");
+}
+
+#[test]
+fn decode_threads_end_after_the_only_heavy_informer_has_stopped() {
+    thread_local!(static HELD: RefCell<Option<Arc<()>>> = const { RefCell::new(None) });
+
+    let cluster = cluster_with(1000);
+    let client = informer_blocking::Client::connect(cluster.config()).unwrap();
+    let factory = informer_blocking::Factory::with_options(client, two_decode_threads());
+    // Each decode thread holds a clone until it ends.
+    let threads = Arc::new(());
+    let weak = Arc::downgrade(&threads);
+    let large = factory.informer_with(InformerSpec::<Large>::new().transform(move |large| {
+        if decode_thread().is_some() {
+            HELD.set(weak.upgrade());
+        }
+        Ok(large)
+    }));
+    let small = factory.informer::<Small>().lister();
+    factory.start();
+    threads_of_updates(&cluster, &small, &large.lister());
+    assert_eq!(Arc::strong_count(&threads), 3);
+
+    large.stop(Duration::from_secs(60)).unwrap();
+    eventually("the end of the decode threads", || Arc::strong_count(&threads) == 1);
 }

@@ -31,7 +31,7 @@ pub struct FactoryOptions {
     /// 16 KiB, and end after 2 s without one. Decoders, transforms and index functions run on them.
     ///
     /// A cache with 1,000 objects of a type of at least 1 KiB, such as whole Pods, also decodes its updates on these
-    /// threads, so that the process does not grow. They then stay until the factory stops.
+    /// threads, so that the process does not grow. They then stay until the last such informer stops.
     pub decode_threads: Option<usize>,
     /// On tokio, runs `handle` callbacks, predicates and mappers on threads of the library, so that a stuck one does not keep
     /// the process from exiting. By default they use the runtime's blocking pool, which dropping the runtime waits for.

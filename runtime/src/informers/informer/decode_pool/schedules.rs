@@ -72,6 +72,7 @@ fn a_close_during_a_batch_loses_nothing_and_ends_every_thread() {
 #[test]
 fn small_batches_of_heavy_caches_survive_a_close() {
     fn read_small_batches(pool: &Arc<DecodePool>) {
+        let _kept = pool.keep_threads();
         for _ in 0..2 {
             assert_eq!(heavy_list(1, &Codec::<DynamicObject>::new(widgets()), pool).len(), 1);
         }

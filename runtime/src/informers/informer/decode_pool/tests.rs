@@ -192,6 +192,7 @@ fn wait_until_idle(pool: &DecodePool, threads: usize) {
 #[test]
 fn driver_on_a_thread_takes_its_turn_at_a_heavy_cache() {
     let pool = Arc::new(DecodePool::new(1, Arc::default()));
+    let _kept = pool.keep_threads();
     for _ in 0..3 {
         assert_ne!(thread_of_small_batch(&pool), current().id());
         wait_until_idle(&pool, 1);
@@ -203,6 +204,8 @@ fn driver_on_a_thread_takes_its_turn_at_a_heavy_cache() {
 #[test]
 fn heavy_cache_keeps_idle_threads_until_the_pool_closes() {
     let pool = Arc::new(DecodePool::for_tasks(1, Arc::default()));
+    let _kept = pool.keep_threads();
+    drop(pool.keep_threads());
     let first = thread_of_small_batch(&pool);
     assert_ne!(first, current().id());
     assert!(pool.wait_group.wait_none(IDLE_TIMEOUT + Duration::from_millis(500)).is_err());

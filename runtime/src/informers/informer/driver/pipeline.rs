@@ -15,7 +15,7 @@ use super::handlers::Handlers;
 use crate::cache::mutation_detector::{BETWEEN_SLICES, Detector, SLICE};
 use crate::clock::random_seed;
 use crate::guard::{Quiet, drop_each};
-use crate::informer::decode_pool::Weight;
+use crate::informer::decode_pool::{KeptThreads, Weight};
 use crate::informer::machine::Machine;
 use crate::informer::reclaim::Reclaimer;
 use crate::informer::{InformerSpec, Inner};
@@ -48,6 +48,8 @@ pub(super) struct Pipeline<T> {
     reclaimer: Reclaimer<T>,
     /// How many objects were decoded since the last commit. During a list, the store has none of them yet.
     uncommitted: usize,
+    /// Present from the first time that the cache is heavy.
+    kept_threads: Option<KeptThreads>,
     /// The mutation detector, if the program has enabled it.
     detector: Option<Quiet<Box<Detector<T>>>>,
     delayed: Option<DelayedCommit<T>>,
@@ -207,6 +209,7 @@ impl<T: Send + Sync + 'static> Pipeline<T> {
             inner,
             reclaimer: Reclaimer::new(),
             uncommitted: 0,
+            kept_threads: None,
             detector: spec.mutations.map(|check| Quiet::new(Box::new(Detector::new(check)))),
             delayed: None,
         }
@@ -241,6 +244,9 @@ impl<T: Send + Sync + 'static> Pipeline<T> {
         });
 
         let weight = Weight::of(cached.max(self.uncommitted), value_bytes(&self.codec));
+        if weight == Weight::Heavy && self.kept_threads.is_none() {
+            self.kept_threads = Some(self.inner.shared.decode_pool.keep_threads());
+        }
         let replaced = self.reclaimer.take(&job);
         let decoded = self.inner.shared.decode_pool.decode(job, &self.codec, &indexers, replaced, weight);
         self.uncommitted += fresh_objects(&decoded);

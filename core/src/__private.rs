@@ -12,6 +12,7 @@ pub mod children {
 
 /// The workers and metrics of a work queue.
 pub mod queue {
+    pub use crate::controller::outcome::describe_with_sources;
     pub use crate::queue::ending::{AttemptEnd, end_attempt};
 
     use crate::queue::{Ticket, WorkQueue};

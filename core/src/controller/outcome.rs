@@ -130,21 +130,25 @@ fn describe(error: &(dyn Error + 'static)) -> String {
     }
 }
 
+/// The message of an error, followed by those of its sources that it does not already contain.
+pub fn describe_with_sources(error: &(dyn Error + 'static)) -> String {
+    let mut message = describe(error);
+    let mut source = error.source();
+    for _ in 0..MAX_SOURCES {
+        let Some(cause) = source else { break };
+        let cause_text = describe(cause);
+        if !message.contains(&cause_text) {
+            message.push_str(": ");
+            message.push_str(&cause_text);
+        }
+        source = cause.source();
+    }
+    message
+}
+
 impl<E: Into<Box<dyn Error + Send + Sync>>> From<E> for ReconcileError {
     fn from(error: E) -> Self {
-        let error = error.into();
-        let mut message = describe(&*error);
-        let mut source = error.source();
-        for _ in 0..MAX_SOURCES {
-            let Some(cause) = source else { break };
-            let cause_text = describe(cause);
-            if !message.contains(&cause_text) {
-                message.push_str(": ");
-                message.push_str(&cause_text);
-            }
-            source = cause.source();
-        }
-        ReconcileError { message, gives_up: false, min_delay: None }
+        ReconcileError { message: describe_with_sources(&*error.into()), gives_up: false, min_delay: None }
     }
 }
 

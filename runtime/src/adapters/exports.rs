@@ -104,7 +104,7 @@ pub mod objects {
 
 /// Retry delays, and a work queue for use without a controller.
 pub mod queues {
-    pub use crate::workqueue::{Priority, RateLimiter, WorkItem, WorkQueue};
+    pub use crate::workqueue::{Priority, RateLimiter, WorkError, WorkItem, WorkQueue};
     pub use informer_core::queue::Limiter;
 }
 

@@ -53,6 +53,42 @@ fn worker_retries_errors_and_panics_with_backoff_and_forgets_after_a_success() {
 }
 
 #[test]
+fn worker_logs_the_sources_of_each_form_of_error() {
+    #[derive(Debug)]
+    struct Outer(std::io::Error);
+    impl fmt::Display for Outer {
+        fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+            f.write_str("cannot write")
+        }
+    }
+    impl std::error::Error for Outer {
+        fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
+            Some(&self.0)
+        }
+    }
+    macro_rules! check {
+        ($key:literal, $error:ty) => {
+            let queue = WorkQueue::new();
+            queue.add($key);
+            queue.shut_down();
+            let worker = spawn_worker!(queue, |_: &'static str| {
+                reconcile!(Err(<$error>::from(Outer(std::io::Error::other("disk full")))))
+            });
+            worker.join().unwrap();
+            assert_eq!(warnings_with(concat!($key, "\": attempt 1 failed: cannot write: disk full;")).len(), 1);
+        };
+    }
+
+    on_runtime(|| {
+        warnings_with("");
+        check!("own", Outer);
+        check!("boxed", Box<dyn std::error::Error>);
+        check!("sendable", Box<dyn std::error::Error + Send + Sync>);
+        check!("of a reconcile", informer_core::controller::ReconcileError);
+    });
+}
+
+#[test]
 fn failed_key_waits_for_its_backoff_while_other_keys_run() {
     on_runtime(|| {
         let queue = WorkQueue::with_rate_limiter(RateLimiter::exponential(HOUR, HOUR));
@@ -96,6 +132,12 @@ fn worker_survives_panics_of_the_error_and_of_the_rate_limiter() {
             panic_with("in Display")
         }
     }
+    impl fmt::Debug for Unprintable {
+        fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+            f.write_str("Unprintable")
+        }
+    }
+    impl std::error::Error for Unprintable {}
 
     on_runtime(|| {
         let queue = WorkQueue::with_rate_limiter(RateLimiter::from_fn(|_, _| panic_with("in the rate limiter")));

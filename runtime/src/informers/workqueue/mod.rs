@@ -18,6 +18,7 @@ mod worker;
 
 pub use informer_core::queue::Priority;
 pub use rate_limiter::RateLimiter;
+pub use worker::WorkError;
 
 use crate::clock::{Clock, random_seed};
 use crate::sync::{Arc, Mutex, MutexGuard, Signal, deadline};

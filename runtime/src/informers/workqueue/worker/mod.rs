@@ -3,14 +3,17 @@
 //! The core's [`end_attempt`] decides what becomes of the key. No factory waits for a worker, so the user's function
 //! runs under [`catch`], and may itself wait for a factory.
 
+mod error;
 #[cfg(feature = "async")]
 mod task;
+
+pub use error::WorkError;
 
 use super::{RateLimiter, WorkItem, WorkQueue};
 use crate::guard::{catch, drop_catching_panic};
 use crate::observe::tracing::{FailedAttempt, attempt_failed};
-use informer_core::__private::queue::{AttemptEnd, end_attempt};
-use std::fmt::{Debug, Display};
+use informer_core::__private::queue::{AttemptEnd, describe_with_sources, end_attempt};
+use std::fmt::Debug;
 use std::hash::Hash;
 
 impl<K: Clone + Eq + Hash + Debug> WorkQueue<K> {
@@ -19,8 +22,8 @@ impl<K: Clone + Eq + Hash + Debug> WorkQueue<K> {
     /// For several workers, call it on several threads. Tasks use `work_async`.
     ///
     /// - `Ok` [forgets](Self::forget) the key's failures.
-    /// - An error or a panic is logged as a `tracing` warning, and the key is [retried](Self::add_rate_limited) after
-    ///   the rate limiter's delay. The worker continues with the next key.
+    /// - A panic, or an error with its sources, is logged as a `tracing` warning, and the key is
+    ///   [retried](Self::add_rate_limited) after the rate limiter's delay. The worker continues with the next key.
     ///
     /// Retries have no limit, but end with the [shutdown](Self::shut_down). To give up, return `Ok` when
     /// [`num_requeues`](Self::num_requeues) is high enough. A panic can leave the data of `function` half changed, and
@@ -44,7 +47,7 @@ impl<K: Clone + Eq + Hash + Debug> WorkQueue<K> {
     /// assert_eq!(queue.num_requeues(&"a"), 0);
     /// ```
     #[doc(alias = "processNextWorkItem", alias = "runWorker")]
-    pub fn work<E: Display>(&self, mut function: impl FnMut(&K) -> Result<(), E>) {
+    pub fn work<E: WorkError<Via>, Via>(&self, mut function: impl FnMut(&K) -> Result<(), E>) {
         self.run_worker(&mut |key| outcome_of(catch(|| function(key))));
     }
 
@@ -65,10 +68,11 @@ enum Failure {
     Panic(String),
 }
 
-/// `result` is as [`catch`] returns it. Printing and dropping the error runs user code too.
-fn outcome_of<E: Display>(result: Result<Result<(), E>, String>) -> Outcome {
+/// `result` is as [`catch`] returns it. Converting, printing and dropping the error runs user code too.
+fn outcome_of<E: WorkError<Via>, Via>(result: Result<Result<(), E>, String>) -> Outcome {
     let Err(error) = result.map_err(Failure::Panic)? else { return Ok(()) };
-    let text = catch(|| error.to_string());
+    let error = catch(|| error.into_boxed()).map_err(Failure::Panic)?;
+    let text = catch(|| describe_with_sources(&*error));
     drop_catching_panic(error);
     Err(text.map_or_else(Failure::Panic, Failure::Error))
 }

@@ -1,10 +1,10 @@
 //! [`WorkQueue::work_async`]: the worker loop as a future, for any executor.
 
-use super::{Failure, Outcome, outcome_of};
+use super::{Failure, Outcome, WorkError, outcome_of};
 use crate::guard::catch;
 use crate::workqueue::{WorkItem, WorkQueue};
 use informer_core::__private::queue::AttemptEnd;
-use std::fmt::{Debug, Display};
+use std::fmt::Debug;
 use std::future::poll_fn;
 use std::hash::Hash;
 use std::pin::Pin;
@@ -40,17 +40,17 @@ impl<K: Clone + Eq + Hash + Debug> WorkQueue<K> {
     /// # Panics
     ///
     /// As [`get_async`](Self::get_async).
-    pub fn work_async<F, Fut, E>(&self, mut function: F) -> impl Future<Output = ()> + use<K, F, Fut, E>
+    pub fn work_async<F, Fut, E, Via>(&self, mut function: F) -> impl Future<Output = ()> + use<K, F, Fut, E, Via>
     where
         F: FnMut(K) -> Fut,
         Fut: Future<Output = Result<(), E>>,
-        E: Display,
+        E: WorkError<Via>,
     {
         let queue = self.clone();
         async move {
             while let Some(item) = queue.get_async().await {
                 if let Some(mut attempt) = Attempt::start(item, &mut function) {
-                    poll_fn(|cx| attempt.poll(cx)).await;
+                    poll_fn(|cx| attempt.poll::<E, Via>(cx)).await;
                 }
                 // A function that never waits would otherwise starve the other tasks. tokio serves its sockets and timers
                 // only once in 61 polls, so yielding less often would delay them for seconds.
@@ -80,7 +80,7 @@ impl<K: Clone + Eq + Hash + Debug, Fut> Attempt<K, Fut> {
     }
 
     /// Polls the user's future, and reports its outcome.
-    fn poll<E: Display>(&mut self, cx: &mut Context<'_>) -> Poll<()>
+    fn poll<E: WorkError<Via>, Via>(&mut self, cx: &mut Context<'_>) -> Poll<()>
     where
         Fut: Future<Output = Result<(), E>>,
     {

@@ -119,7 +119,7 @@ pub mod parse {
 
 /// Projections.
 pub mod projection {
-    pub use crate::decode::codec::projection_of;
+    pub use crate::decode::codec::{projection_of, rewrites_json};
     pub use crate::decode::job::decode_unchanged_again;
     pub use crate::decode::projection::{decode, decode_protobuf};
     pub use crate::object::no_metadata::NoMetadata;

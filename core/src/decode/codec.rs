@@ -39,6 +39,7 @@ struct Options {
     schema: Option<Schema>,
     metadata_only: bool,
     projection: Option<Projection>,
+    rewrites_json: bool,
     /// `Object::is_saved_in_part` of the decoded type, and false after a transform.
     saved_in_part: bool,
     /// See [`value_bytes`].
@@ -72,6 +73,7 @@ impl<T: Object> Codec<T> {
             schema: T::protobuf_schema(&resource),
             metadata_only: T::is_metadata_only(),
             projection: T::PROJECTION,
+            rewrites_json: false,
             saved_in_part: T::is_saved_in_part(),
             value_bytes: T::VALUE_BYTES,
             keep_managed_fields: true,
@@ -89,7 +91,8 @@ impl<T: 'static> Codec<T> {
     pub fn map_json(self, rewrite: impl Fn(&[u8]) -> Result<Vec<u8>, DecodeError> + Send + Sync + 'static) -> Self {
         let build = self.build;
         let build = move |json: &[u8], _, resource: &Resource| build(&rewrite(json)?, None, resource);
-        Codec { build: Arc::new(build), ..self }.json_only()
+        let options = Options { rewrites_json: true, ..self.options };
+        Codec { build: Arc::new(build), options, ..self }.json_only()
     }
 
     /// Adds a transform, which may change the value's type. It runs once on each object that is decoded, before the
@@ -193,6 +196,11 @@ pub fn projection_of<T>(codec: &Codec<T>) -> Option<Projection> {
 /// True if `codec` has no transform, and its values can have fields that saved state lacks.
 pub fn is_saved_in_part<T>(codec: &Codec<T>) -> bool {
     codec.options.saved_in_part
+}
+
+/// True if `codec` edits each object's JSON, so that its type may read fields that the kind lacks.
+pub fn rewrites_json<T>(codec: &Codec<T>) -> bool {
+    codec.options.rewrites_json
 }
 
 /// The size of the struct that `codec` builds, which hints at how much memory an object takes.

@@ -5,8 +5,9 @@
 //! | No `apiVersion` or `kind`, as in the items of a list | Those of its resource |
 //! | `null` for a list or map of a built-in kind | An empty one. Protobuf does not tell the two apart. |
 //! | Another `null` that the field rejects | No such member |
+//! | No member for a required field of a built-in kind | Its zero value, if it has one in Go |
 
-use super::nulls::without_rejected_nulls;
+use super::nulls::fit_to_type;
 use super::parent::probe;
 use crate::object::json::{decode_json, repair_utf8};
 use crate::object::projection::inspect::{Inspector, Reading};
@@ -18,10 +19,11 @@ use serde_json::Value;
 
 /// Implements [`Object::decode`].
 pub fn decode<T: Object>(json: &[u8], resource: &Resource) -> Result<T, DecodeError> {
-    let typed = with_type(json, resource, Inspector::of::<T>());
+    let inspector = Inspector::of::<T>();
+    let typed = with_type(json, resource, inspector);
     let json = typed.as_ref().map_or(json, String::as_bytes);
     decode_json(json)
-        .or_else(|error| decode_json(without_rejected_nulls(json, resource, probe::<T>).ok_or(error)?.as_bytes()))
+        .or_else(|error| decode_json(fit_to_type(json, resource, probe::<T>, inspector).ok_or(error)?.as_bytes()))
 }
 
 /// Implements [`Object::decode_protobuf`].

@@ -1,4 +1,4 @@
-//! Removes the `null` members that a projection rejects.
+//! Removes the `null` members that a projection rejects, and adds the zero values that it requires.
 //!
 //! serde rejects a `null` for a `String` or a `Vec`, even with `#[serde(default)]`. Removing every null would be wrong,
 //! because a null inside a `serde_json::Value` is data. So after an object has failed to decode, a [`Probe`] finds the
@@ -16,10 +16,11 @@
 //!
 //! One edit covers both ports, so a long list needs no more probes than a short one.
 //!
-//! There are two special cases:
+//! There are three special cases:
 //!
 //! - In a built-in kind, `hosts` would become `[]`, because protobuf does not tell a null list from an empty one. The
 //!   same holds for a map.
+//! - In a built-in kind, a required field that the server has omitted gets its zero value.
 //! - For a struct with `flatten`, or a tagged or untagged enum, the probe may report the whole container and not the
 //!   null. [`buffered`] then searches that container.
 
@@ -29,6 +30,7 @@ mod tests;
 
 use super::parent::{Misfit, Probe};
 use crate::object::json::decode_json;
+use crate::object::projection::inspect::Inspector;
 use crate::object::{Resource, Schema};
 use alloc::string::{String, ToString};
 use buffered::Search;
@@ -41,14 +43,18 @@ use serde_json::Value;
 /// The documentation of `projection!` states this number.
 const MAX_EDITS: usize = 2_000;
 
-/// Replaces or removes the `null` members that the type rejects. Returns `None` if nothing was edited.
+/// Replaces or removes the `null` members that the type rejects, and adds zero values. Returns `None` if nothing was
+/// edited.
 ///
 /// The result may still not fit the type. The caller finds that out when it decodes the result.
-pub(super) fn without_rejected_nulls(json: &[u8], resource: &Resource, probe: Probe) -> Option<String> {
-    // An object without a null has failed for another reason, and need not be parsed.
-    memchr::memmem::find(json, b"null")?;
+pub(super) fn fit_to_type(json: &[u8], resource: &Resource, probe: Probe, inspector: Inspector) -> Option<String> {
+    let schema = Schema::find(&resource.api_version(), &resource.kind);
+    let is_built_in = schema.is_some();
+    if !is_built_in {
+        // An object without a null has failed for another reason, and need not be parsed.
+        memchr::memmem::find(json, b"null")?;
+    }
 
-    let is_built_in = Schema::find(&resource.api_version(), &resource.kind).is_some();
     let mut object: Value = decode_json(json).ok()?;
     let mut search = Search::new(probe);
     let mut is_edited = false;
@@ -63,7 +69,7 @@ pub(super) fn without_rejected_nulls(json: &[u8], resource: &Resource, probe: Pr
             // This may be a buffered container with a rejected null inside.
             Some(_) => search.remove_rejected(&mut object, &pointer),
             // A required field is missing.
-            None => false,
+            None => schema.is_some_and(|schema| schema.add_zero_value(inspector, &mut object, &pointer)),
         };
         // The next probe would report the same value.
         if !has_changed {

@@ -41,7 +41,7 @@ fn edit<T: DeserializeOwned>(document: Value) -> (Value, usize) {
         PASSES.set(PASSES.get() + 1);
         probe::<T>(document)
     };
-    let edited = without_rejected_nulls(document.to_string().as_bytes(), &WIDGETS, counting).unwrap();
+    let edited = fit_to_type(document.to_string().as_bytes(), &WIDGETS, counting, Inspector::of::<T>()).unwrap();
     serde_json::from_str::<T>(&edited).unwrap();
     (serde_json::from_str(&edited).unwrap(), PASSES.take())
 }

@@ -12,8 +12,15 @@ use inspect::Inspector;
 /// Implements [`Object`](crate::Object) for a struct that has only some of the fields of a built-in or custom kind.
 ///
 /// The struct inherits the kind's group, version, names and scope, and whether it is read as protobuf. An informer skips
-/// the other fields, which saves most of its memory and CPU time. For a built-in kind, it warns about unknown fields, and about
-/// required ones that the server omits when they are empty.
+/// the other fields, which saves most of its memory and CPU time.
+///
+/// With the feature `protobuf`, the fields of a built-in kind are known:
+///
+/// - A required number, boolean, string, list or map that the server omits is read as zero, false or empty, as in Go.
+///   That takes further passes over the object, which `#[serde(default)]` avoids.
+/// - The request for an informer fails if a name differs from a known one only in case and underscores, or if the struct
+///   requires a Go pointer or timestamp that is known to be often unset. Other unknown fields get a warning, because
+///   the server may be newer than this library.
 ///
 /// That check does not cover custom kinds, the values of strings, untagged enums, or structs with `flatten`. It passes
 /// errors to your deserializers on purpose, so they must not panic on an error.

@@ -1,7 +1,7 @@
 //! Compares the fields of a projection with those of its built-in kind.
 
 use super::de::is_fully_known;
-use super::omitted::is_often_omitted;
+use super::omitted::is_often_unset;
 use super::schema::{Kind, Message, Shape, Type};
 use crate::object::projection::inspect::{Inspector, Reading, Step};
 use alloc::string::String;
@@ -12,8 +12,8 @@ use alloc::vec::Vec;
 pub struct FieldReport {
     /// The fields that the kind lacks.
     pub unknown: Vec<UnknownField>,
-    /// The required fields that the server omits when they are empty.
-    pub omitted: Vec<String>,
+    /// The required fields that are often unset, and have no zero value.
+    pub unset: Vec<String>,
     /// The first object that is read without naming its members. The path is empty for the whole object.
     pub unnamed: Option<String>,
 }
@@ -27,11 +27,13 @@ pub struct UnknownField {
     pub name: &'static str,
     /// The names that the tables have in that place.
     pub known: Vec<&'static str>,
+    /// The known name that differs only in case and underscores, unless the type reads that name too.
+    pub right_spelling: Option<&'static str>,
 }
 
 impl FieldReport {
     pub(super) fn new(kind: &'static Kind, inspector: Inspector) -> Self {
-        let mut walk = Walk { kind, inspector, path: Vec::new(), report: FieldReport::default() };
+        let mut walk = Walk { inspector, path: Vec::new(), report: FieldReport::default() };
         walk.object(kind.message);
         walk.report
     }
@@ -44,7 +46,6 @@ impl FieldReport {
 
 /// Visits each message that the projection reads.
 struct Walk {
-    kind: &'static Kind,
     inspector: Inspector,
     path: Vec<Step>,
     report: FieldReport,
@@ -66,24 +67,27 @@ impl Walk {
     }
 
     fn check_names(&mut self, message: &Message, names: &[&'static str]) {
-        let is_known =
-            |name: &str| message.has(name) || matches!(name, "apiVersion" | "kind") && message.has("metadata");
+        let mut known = message.names();
+        if message.has("metadata") {
+            known.extend(["apiVersion", "kind"]);
+        }
+        let is_known = |name: &str| known.contains(&name);
         for name in names.iter().filter(|name| !is_known(name)) {
             let Walk { inspector, path, .. } = self;
             let works = |known| inspector.is_alias(path, name, known) || inspector.is_catch_all(path, name, known);
             if !names.iter().any(|other| is_known(other) && works(other)) {
-                self.report.unknown.push(UnknownField { prefix: self.prefix(), name, known: message.names() });
+                let right_spelling =
+                    known.iter().copied().find(|known| letters(known).eq(letters(name)) && !names.contains(known));
+                let prefix = self.prefix();
+                self.report.unknown.push(UnknownField { prefix, name, known: known.clone(), right_spelling });
             }
         }
     }
 
     fn members(&mut self, message: &Message, required: &[&str]) {
         for field in message.0 {
-            if required.contains(&field.name) {
-                let path = self.prefix() + field.name;
-                if is_often_omitted(self.kind, &path, field) {
-                    self.report.omitted.push(path);
-                }
+            if required.contains(&field.name) && is_often_unset(field) {
+                self.report.unset.push(self.prefix() + field.name);
             }
             let Type::Struct(inner) = field.element else { continue };
             let depth = self.path.len();
@@ -111,4 +115,9 @@ impl Walk {
         }
         prefix
     }
+}
+
+/// A name without its case and underscores.
+fn letters(name: &str) -> impl Iterator<Item = u8> {
+    name.bytes().filter(|byte| *byte != b'_').map(|byte| byte.to_ascii_lowercase())
 }

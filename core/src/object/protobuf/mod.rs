@@ -76,6 +76,11 @@ impl Schema {
         FieldReport::new(self.0, inspector)
     }
 
+    /// Gives a field that the server has omitted its zero value. Returns true if that has changed `object`.
+    pub(crate) fn add_zero_value(self, inspector: Inspector, object: &mut serde_json::Value, pointer: &str) -> bool {
+        omitted::add_zero_value(self.0.message, inspector, object, pointer)
+    }
+
     /// Decodes one object. After `None`, decode [`to_json`](Self::to_json) instead, which succeeds or explains the error.
     pub fn deserialize<T: DeserializeOwned>(self, bytes: &[u8]) -> Option<T> {
         T::deserialize(Value { node: &Node::Root(self.0, bytes), mode: &Mode::Plain }).ok()

@@ -20,9 +20,14 @@ pub(super) struct Message(pub(super) &'static [Field]);
 impl Message {
     /// True if the JSON form can have a member `name`.
     pub(super) fn has(&self, name: &str) -> bool {
-        self.0.iter().any(|field| match (field.shape, &field.element) {
-            (Shape::Inline, Type::Struct(inner)) => inner.has(name),
-            _ => field.name == name,
+        self.field(name).is_some()
+    }
+
+    /// The field of the JSON member `name`.
+    pub(super) fn field(&self, name: &str) -> Option<&'static Field> {
+        self.0.iter().find_map(|field| match (field.shape, &field.element) {
+            (Shape::Inline, Type::Struct(inner)) => inner.field(name),
+            _ => (field.name == name).then_some(field),
         })
     }
 

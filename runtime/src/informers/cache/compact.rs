@@ -90,7 +90,8 @@ impl<T: Object> Compact<T> {
     ///
     /// - `P` is of another kind or version, or this object does not fit it.
     /// - `P` has a field that its built-in kind is not known to have. If the object has arrived as JSON, that is only a
-    ///   warning, because the server may be newer than this library.
+    ///   warning, because the server may be newer than this library, unless a known name differs only in case and
+    ///   underscores.
     ///
     /// A projection's first 16 different errors are also logged, because an index cannot return it.
     pub fn read<P: Object>(&self) -> Result<P, DecodeError> {

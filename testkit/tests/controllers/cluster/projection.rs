@@ -1,11 +1,12 @@
 //! A `projection!` reads like its kind, and no write through it erases a field.
 
+use informer_blocking::caching::InformerDefaults;
 use informer_blocking::monitoring::Observed;
 use informer_blocking::prelude::*;
 use informer_blocking::requests::PatchType;
 use informer_testkit::Cluster;
 use k8s_openapi::api::apps::v1::Deployment;
-use k8s_openapi::api::core::v1::Secret;
+use k8s_openapi::api::core::v1::{Pod, Secret};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::sync::{Arc, mpsc};
@@ -175,7 +176,8 @@ fn unknown_fields_of_a_projection_get_one_warning() {
     #[derive(Deserialize)]
     struct Spec {
         replicas: i32,
-        min_ready_seconds: Option<i32>,
+        #[serde(rename = "minReadySecs")]
+        min_ready: Option<i32>,
     }
     projection!(Misspelled of Deployment, without metadata);
 
@@ -188,48 +190,69 @@ fn unknown_fields_of_a_projection_get_one_warning() {
     factory.informer::<Misspelled>();
     factory.informer::<Misspelled>();
     let warnings = Vec::from_iter(warnings.try_iter());
-    let fields = ": colour, spec.min_ready_seconds (did you mean minReadySeconds?). ";
+    let fields = ": colour, spec.minReadySecs (did you mean minReadySeconds?). ";
     assert!(matches!(&warnings[..], [only] if only.contains(fields)), "{warnings:?}");
 }
 
 #[test]
 #[allow(dead_code, reason = "only the names of the fields matter")]
-fn required_field_gets_no_warning_if_a_selector_requires_it_too() {
+fn field_that_cannot_work_fails_the_request() {
     #[derive(Deserialize)]
-    struct Placed {
-        metadata: Labelled,
+    struct Wrong {
         spec: Spec,
+        status: Status,
     }
     #[derive(Deserialize)]
-    struct Labelled {
-        labels: std::collections::BTreeMap<String, String>,
+    struct Spec {
+        node_name: Option<String>,
     }
     #[derive(Deserialize)]
     #[serde(rename_all = "camelCase")]
-    struct Spec {
-        node_name: String,
-        host_network: bool,
+    struct Status {
+        pod_ip: Option<String>,
+        start_time: String,
     }
-    projection!(Placed of k8s_openapi::api::core::v1::Pod, without metadata);
+    projection!(Wrong of Pod, without metadata);
 
-    let (sender, warnings) = mpsc::channel();
-    let observer = move |observed: &Observed<'_>| _ = sender.send(observed.to_string());
     let cluster = Cluster::simulated().unwrap();
-    let client = Client::connect(cluster.config()).unwrap();
-    let factory = Factory::with_options(client, FactoryOptions::observed(Arc::new(observer)));
-    for (labels, fields, expected) in [
-        ("app=web", "spec.nodeName=a,spec.hostNetwork=true", None),
-        ("app", "spec.nodeName!=,spec.hostNetwork!=false", None),
-        ("app!=web", "spec.nodeName=a", Some("metadata.labels, spec.hostNetwork")),
-        ("app", "spec.nodeName=,spec.hostNetwork=false", Some("spec.nodeName, spec.hostNetwork")),
-        ("app", "spec.nodeName!=a,spec.hostNetwork!=true", Some("spec.nodeName, spec.hostNetwork")),
-    ] {
-        factory.informer_with(
-            InformerSpec::<Placed>::new().labels(&labels.parse().unwrap()).fields(&fields.parse().unwrap()),
-        );
-        let warning = warnings.try_recv().ok();
-        let named =
-            warning.as_deref().map(|text| text.split_once("or false: ").unwrap().1.split_once(". Such").unwrap().0);
-        assert_eq!(named, expected, "{labels} {fields}");
+    let factory: Factory = cluster.factory().unwrap();
+    for _ in 0..2 {
+        let message = factory.try_informer(InformerSpec::<Wrong>::new()).unwrap_err().to_string();
+        let misspelled = "the server writes spec.node_name as nodeName, status.podIp as podIP; add #[serde(rename_all";
+        assert!(message.contains(misspelled) && message.contains("status.startTime can be unset"), "{message}");
     }
+    // A JSON transform can add any field.
+    let rewriting = InformerDefaults::new().transform(|_| {});
+    factory.try_informer(InformerSpec::<Wrong>::new().with_defaults(&rewriting)).unwrap();
+}
+
+#[test]
+fn aliased_skipped_and_doubly_spelled_fields_are_accepted() {
+    #[derive(Deserialize, Serialize)]
+    struct Healthy {
+        spec: Spec,
+    }
+    #[derive(Deserialize, Serialize)]
+    struct Spec {
+        #[serde(alias = "nodeName")]
+        node_name: Option<String>,
+        #[serde(rename = "hostNetwork", alias = "host_network")]
+        host_network: bool,
+        #[serde(skip_deserializing)]
+        scheduler_name: u8,
+        #[serde(rename = "hostname")]
+        current: Option<String>,
+        host_name: Option<String>,
+    }
+    projection!(Healthy of Pod, without metadata);
+
+    let cluster = Cluster::simulated().unwrap();
+    cluster.apply("{apiVersion: v1, kind: Pod, metadata: {name: a}, spec: {nodeName: node, hostname: host}}").unwrap();
+    let factory: Factory = cluster.factory().unwrap();
+    let pods = factory.informer::<Healthy>().lister();
+    cluster.wait_idle(&factory).unwrap();
+    assert_eq!(
+        json!(pods.get(&Key::new("default", "a")).unwrap().spec),
+        json!({"node_name": "node", "hostNetwork": false, "scheduler_name": 0, "hostname": "host", "host_name": null})
+    );
 }

@@ -6,6 +6,7 @@ use informer_blocking::monitoring::Observed;
 use informer_blocking::objects::ForeignProtobuf;
 use informer_blocking::prelude::*;
 use informer_testkit::Cluster;
+use k8s_openapi::api::apps::v1::Deployment;
 use k8s_openapi::api::core::v1::{Event, Pod, ResourceQuota};
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use serde::{Deserialize, Serialize};
@@ -13,7 +14,11 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::sync::{Arc, mpsc};
 
-on_both_servers!(every_shape_has_one_value_by_every_route, preloaded_projection_gains_a_new_field_without_an_update);
+on_both_servers!(
+    every_shape_has_one_value_by_every_route,
+    omitted_fields_are_zero_by_every_route,
+    preloaded_projection_gains_a_new_field_without_an_update
+);
 
 const OBJECTS: &str = "
 apiVersion: v1
@@ -68,6 +73,21 @@ shapes! {
     struct Flattened { #[serde(flatten)] times: Times, kind: String }
     struct Quota { spec: Value }
 
+    struct Zeros { spec: ZeroSpec }
+    struct ZeroSpec {
+        host_network: bool,
+        #[serde(alias = "hostname")] host: String,
+        node_selector: BTreeMap<String, String>,
+        subdomain: Option<String>,
+        #[serde(default = "never")] priority_class_name: String,
+        containers: Vec<ZeroContainer>,
+    }
+    struct ZeroContainer { args: Vec<String>, #[serde(flatten)] terminal: Terminal }
+    struct Terminal { tty: bool }
+
+    struct Counted { status: Counts }
+    struct Counts { ready_replicas: i32 }
+
     struct WithAddress { status: Address }
     struct Address { #[serde(rename = "podIP")] pod_ip: Option<String> }
 }
@@ -76,6 +96,8 @@ projection!(Slice, EndpointSlice::resource(), without metadata);
 projection!(Times of Event, without metadata);
 projection!(Flattened of Event, without metadata);
 projection!(Quota of ResourceQuota, without metadata);
+projection!(Zeros of Pod, without metadata);
+projection!(Counted of Deployment, without metadata);
 projection!(WithAddress of Pod, without metadata);
 
 fn never() -> String {
@@ -172,6 +194,42 @@ fn every_shape_has_one_value_by_every_route(cluster: Cluster) {
         "ephemeral-storage": "125m", "requests.ephemeral-storage": "1001m", "limits.ephemeral-storage": "1",
     });
     check_routes::<Quota>(&cluster, json!({"spec": {"hard": hard}}));
+}
+
+const ZEROS: &str = "
+apiVersion: v1
+kind: Pod
+metadata: {name: a}
+spec: {containers: [{name: a, image: web}, {name: b, image: web, args: [x], tty: true}, {name: c, image: web}]}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: a}
+spec:
+  selector: {matchLabels: {app: a}}
+  template: {metadata: {labels: {app: a}}, spec: {containers: [{name: a, image: web}]}}
+";
+
+fn omitted_fields_are_zero_by_every_route(cluster: Cluster) {
+    cluster.apply(ZEROS).unwrap();
+    let plain = json!({"args": [], "tty": false});
+    let pod = json!({"spec": {
+        "hostNetwork": false, "host": "", "nodeSelector": {}, "subdomain": null, "priorityClassName": "never",
+        "containers": [plain, {"args": ["x"], "tty": true}, plain],
+    }});
+    check_routes::<Zeros>(&cluster, pod);
+
+    assert!(Counted::protobuf_schema(&Counted::resource()).is_some());
+    let factory: Factory = cluster.factory().unwrap();
+    let deployments = factory.informer_with(spec::<Counted>()).lister();
+    let key = Key::new("default", "a");
+    for count in [1, 0] {
+        let status = json!({"status": {"replicas": 1, "readyReplicas": count}});
+        factory.client().api::<Deployment>().merge_patch_status(&key, &status).unwrap();
+        cluster.wait_idle(&factory).unwrap();
+        assert_eq!(deployments.get(&key).unwrap().status.ready_replicas, count);
+    }
+    check_routes::<Counted>(&cluster, json!({"status": {"readyReplicas": 0}}));
 }
 
 fn preloaded_projection_gains_a_new_field_without_an_update(cluster: Cluster) {

@@ -23,28 +23,23 @@ fn report<P: Object>() -> FieldReport {
 }
 
 #[test]
-fn required_fields_that_the_server_omits_are_named_and_no_others() {
+fn required_fields_that_are_often_unset_are_named_and_no_others() {
     shapes! {
         struct Projected { metadata: Meta, spec: Spec, status: Option<Status> }
-        struct Meta { name: String, namespace: String, generation: i64, creation_timestamp: String, labels: BTreeMap<String, String> }
+        struct Meta { name: String, namespace: String, generation: i64, creation_timestamp: String, deletion_timestamp: String, labels: BTreeMap<String, String> }
         struct Spec { replicas: i32, strategy: Strategy, template: Template, paused: bool }
         struct Strategy { r#type: Type }
         enum Type { RollingUpdate, Recreate }
         struct Template { metadata: Labels, spec: PodSpec }
         struct Labels { labels: BTreeMap<String, String> }
-        struct PodSpec { restart_policy: String, containers: Vec<Container> }
+        struct PodSpec { restart_policy: String, active_deadline_seconds: i64, affinity: Option<Affinity>, containers: Vec<Container> }
+        struct Affinity {}
         struct Container { name: String, image: String, args: Vec<String> }
         struct Status { #[serde(default)] replicas: i32, updated_replicas: Option<i32>, ready_replicas: i32, available_replicas: u8 }
     }
     projection!(Projected of Deployment, without metadata);
-    let expected = [
-        "metadata.labels",
-        "spec.template.spec.containers[].args",
-        "spec.paused",
-        "status.availableReplicas",
-        "status.readyReplicas",
-    ];
-    assert_eq!(report::<Projected>().omitted, expected);
+    let expected = ["metadata.deletionTimestamp", "spec.template.spec.activeDeadlineSeconds"];
+    assert_eq!(report::<Projected>().unset, expected);
     assert!(Projected::protobuf_schema(&Projected::resource()).is_some());
 }
 
@@ -58,8 +53,8 @@ fn check_gives_user_code_no_invented_value() {
         #[serde(from = "Defaults")]
         struct Converted;
         struct Defaults { name: Option<String> }
-        struct Spec { min_ready_seconds: Manual }
-        struct Status { #[serde(deserialize_with = "with")] ready_replicas: i32 }
+        struct Spec { active_deadline_seconds: Manual }
+        struct Status { #[serde(deserialize_with = "with")] start_time: i32 }
     }
     impl From<Defaults> for Converted {
         fn from(defaults: Defaults) -> Self {
@@ -73,8 +68,8 @@ fn check_gives_user_code_no_invented_value() {
             with(deserializer).map(|_| Manual)
         }
     }
-    projection!(Projected of Deployment, without metadata);
-    assert_eq!(report::<Projected>().omitted, ["spec.minReadySeconds", "status.readyReplicas"]);
+    projection!(Projected of Pod, without metadata);
+    assert_eq!(report::<Projected>().unset, ["spec.activeDeadlineSeconds", "status.startTime"]);
 }
 
 #[test]
@@ -134,7 +129,7 @@ fn code_around_a_remote_derive_gets_no_invented_value_and_a_catch_all_variant_pa
     shapes! {
         struct Projected { spec: Checked, status: Status }
         #[serde(remote = "Self")]
-        struct Checked { node_name: String }
+        struct Checked { active_deadline_seconds: i64 }
         struct Status { container_statuses: Option<Vec<Container>> }
         struct Container { state: State }
         enum State { Running {}, Paused {}, #[serde(other)] Unknown }
@@ -146,7 +141,7 @@ fn code_around_a_remote_derive_gets_no_invented_value_and_a_catch_all_variant_pa
     }
     projection!(Projected of Pod, without metadata);
     let report = report::<Projected>();
-    assert_eq!(report.omitted, ["spec.nodeName"]);
+    assert_eq!(report.unset, ["spec.activeDeadlineSeconds"]);
     assert_eq!(Vec::from_iter(report.unknown.iter().map(|field| field.name)), ["paused"]);
 }
 
@@ -168,4 +163,23 @@ fn field_that_swallows_errors_loses_no_value_to_a_null_or_a_numeric_key() {
     let pod = [bytes(2, nested(7, &[bytes(1, "80"), bytes(2, "a")])), bytes(3, bytes(2, bytes(3, "")))].concat();
     assert_eq!(Keys::decode_protobuf(&pod, schema, &PODS).unwrap().spec.unwrap().node_selector[&80], "a");
     assert_eq!(Times::decode_protobuf(&pod, schema, &PODS).unwrap().status.unwrap().conditions.len(), 1);
+}
+
+#[test]
+fn omitted_field_gets_no_zero_value_if_it_is_a_pointer_or_unknown() {
+    shapes! {
+        struct Pointer { spec: Replicas }
+        struct Replicas { replicas: i32 }
+        struct Unknown { spec: Newer }
+        struct Newer { spare_replicas: i32 }
+        struct Custom { status: Ready }
+        struct Ready { ready_replicas: i32 }
+    }
+    projection!(Pointer of Deployment, without metadata);
+    projection!(Unknown of Deployment, without metadata);
+    projection!(Custom, Resource::namespaced("example.com", "v1", "deployments", "Deployment"), without metadata);
+    let json = br#"{"spec":{},"status":{}}"#;
+    assert!(Pointer::decode(json, &Pointer::resource()).is_err());
+    assert!(Unknown::decode(json, &Unknown::resource()).is_err());
+    assert!(Custom::decode(json, &Custom::resource()).is_err());
 }

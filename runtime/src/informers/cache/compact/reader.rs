@@ -1,7 +1,7 @@
 //! [`Reader`]: checks that a projection can be read from a compact object.
 
 use super::packed::Packed;
-use crate::cache::projection::describe;
+use crate::cache::projection::{describe, misspellings, unset_fields};
 use crate::observe::tracing::projection_is_suspect;
 use informer_core::__private::projection::FieldReport;
 use informer_core::object::DecodeError;
@@ -24,8 +24,10 @@ pub(super) struct Reader {
     is_metadata_only: bool,
     /// The message about its fields that the kind lacks.
     unknown_fields: Option<String>,
-    /// Its required fields that the server omits when they are empty.
-    omitted_fields: Vec<String>,
+    /// The message about its fields that the kind spells differently.
+    misspellings: Option<String>,
+    /// The message about its required fields that are often unset.
+    unset_fields: Option<String>,
     logged_errors: Mutex<BTreeSet<String>>,
 }
 
@@ -44,7 +46,7 @@ impl Reader {
         let name = type_name::<P>();
         let resource = P::resource();
         let report = P::PROJECTION.map(|projection| projection.check_fields(&resource));
-        let FieldReport { unknown, omitted: omitted_fields, .. } = report.unwrap_or_default();
+        let FieldReport { unknown, unset, .. } = report.unwrap_or_default();
         let unknown_fields = (!unknown.is_empty()).then(|| {
             let fields = Vec::from_iter(unknown.iter().map(describe)).join(", ");
             format!(
@@ -56,8 +58,15 @@ impl Reader {
         if let Some(message) = &unknown_fields {
             projection_is_suspect(format_args!("the projection {name} may be wrong: {message}"));
         }
-        let is_metadata_only = P::is_metadata_only();
-        Reader { name, resource, is_metadata_only, unknown_fields, omitted_fields, logged_errors: Mutex::default() }
+        Reader {
+            name,
+            resource,
+            is_metadata_only: P::is_metadata_only(),
+            unknown_fields,
+            misspellings: misspellings(&unknown),
+            unset_fields: unset_fields(&unset),
+            logged_errors: Mutex::default(),
+        }
     }
 
     /// Fails if the projection's optional fields could be empty although the server's object has them.
@@ -78,6 +87,9 @@ impl Reader {
         if has_only_metadata && !self.is_metadata_only {
             return Err(DecodeError::new("the cache has only metadata"));
         }
+        if let Some(message) = &self.misspellings {
+            return Err(DecodeError::new(message));
+        }
         match (&self.unknown_fields, packed.schema()) {
             (Some(message), Some(_)) => Err(DecodeError::new(message)),
             (None, _) | (_, None) => Ok(()),
@@ -88,9 +100,8 @@ impl Reader {
     pub(super) fn report(&self, object: &LossyObjectMeta, cause: &DecodeError) -> DecodeError {
         let key = Key::new(&object.namespace, &object.name);
         let mut message = format!("cannot read {} from {key}: {cause}", self.name);
-        if !self.omitted_fields.is_empty() {
-            let fields = self.omitted_fields.join(", ");
-            message += &format!(". The server omits {fields} if empty, zero or false; use Option or #[serde(default)]");
+        if let Some(hint) = &self.unset_fields {
+            message += &format!(". {hint}");
         }
         let error = DecodeError::new(message);
         let mut logged = self.logged_errors.lock().unwrap_or_else(PoisonError::into_inner);

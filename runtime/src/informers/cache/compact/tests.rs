@@ -130,10 +130,35 @@ mod read {
     }
 
     #[test]
-    fn omitted_field_is_named_with_its_fix() {
-        let unscheduled = Compact::<DynamicObject>::decode(br#"{"metadata":{},"spec":{}}"#, &PODS).unwrap();
-        let error = unscheduled.read::<Placement>().unwrap_err().to_string();
-        assert!(error.contains("omits spec.nodeName if empty, zero or false; use Option"), "{error}");
+    fn omitted_field_is_zero_and_an_unset_one_is_named_with_its_fix() {
+        #[derive(Debug, Deserialize)]
+        struct Started {
+            status: Status,
+        }
+        #[derive(Debug, Deserialize)]
+        #[serde(rename_all = "camelCase")]
+        struct Status {
+            start_time: String,
+        }
+        projection!(Started, PODS, without metadata);
+
+        let pending = Compact::<DynamicObject>::decode(br#"{"metadata":{},"spec":{},"status":{}}"#, &PODS).unwrap();
+        assert_eq!(pending.read::<Placement>().unwrap().spec.unwrap().node_name, "");
+        let error = pending.read::<Started>().map(|pod| pod.status.start_time).unwrap_err().to_string();
+        assert!(error.contains("status.startTime can be unset; use Option"), "{error}");
+    }
+
+    #[test]
+    fn field_without_rename_all_is_an_error_in_json_too() {
+        #[derive(Debug, Deserialize)]
+        struct Typed {
+            api_version: Option<String>,
+        }
+        projection!(Typed, PODS, without metadata);
+
+        let pod = Compact::<DynamicObject>::decode(JSON, &PODS).unwrap();
+        let error = pod.read::<Typed>().map(|pod| pod.api_version).unwrap_err().to_string();
+        assert!(error.contains("the server writes api_version as apiVersion"), "{error}");
     }
 
     #[test]

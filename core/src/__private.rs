@@ -12,7 +12,6 @@ pub mod children {
 
 /// The workers and metrics of a work queue.
 pub mod queue {
-    pub use crate::controller::outcome::describe_with_sources;
     pub use crate::queue::ending::{AttemptEnd, end_attempt};
 
     use crate::queue::{Ticket, WorkQueue};
@@ -70,6 +69,7 @@ pub mod decode {
 
 /// What error messages may say, and what error responses mean.
 pub mod errors {
+    pub use crate::redact::sources::describe_with_sources;
     pub use crate::redact::{MessageOrigin, redact};
     pub use crate::wire::status::may_be_applied;
 }

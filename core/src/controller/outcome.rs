@@ -19,6 +19,7 @@
 //! assert_eq!(Verdict::from(reconcile("9s")), Verdict::RequeueAfter(Duration::from_secs(9)));
 //! ```
 
+use crate::redact::sources::describe_with_sources;
 use crate::time::Duration;
 use alloc::boxed::Box;
 use alloc::format;
@@ -117,33 +118,6 @@ impl ReconcileError {
     pub fn gives_up(&self) -> bool {
         self.gives_up
     }
-}
-
-/// The most sources included in a message, so that a cyclic source chain cannot cause a hang.
-const MAX_SOURCES: usize = 16;
-
-/// The message of an error. For a `serde_json` error, quoted values are removed because they may be a Secret's.
-fn describe(error: &(dyn Error + 'static)) -> String {
-    match error.downcast_ref::<serde_json::Error>() {
-        Some(error) => crate::redact::describe_json_error(error),
-        None => error.to_string(),
-    }
-}
-
-/// The message of an error, followed by those of its sources that it does not already contain.
-pub fn describe_with_sources(error: &(dyn Error + 'static)) -> String {
-    let mut message = describe(error);
-    let mut source = error.source();
-    for _ in 0..MAX_SOURCES {
-        let Some(cause) = source else { break };
-        let cause_text = describe(cause);
-        if !message.contains(&cause_text) {
-            message.push_str(": ");
-            message.push_str(&cause_text);
-        }
-        source = cause.source();
-    }
-    message
 }
 
 impl<E: Into<Box<dyn Error + Send + Sync>>> From<E> for ReconcileError {
@@ -325,6 +299,9 @@ mod tests {
                 Some(&Endless)
             }
         }
-        assert_eq!(ReconcileError::from(Endless).message().matches('x').count(), 1 + MAX_SOURCES);
+        assert_eq!(
+            ReconcileError::from(Endless).message().matches('x').count(),
+            1 + crate::redact::sources::MAX_SOURCES
+        );
     }
 }

@@ -3,6 +3,7 @@
 //! serde and the API server quote the value that they reject. [`redact`] keeps the field and what was expected.
 
 pub(crate) mod secrets;
+pub(crate) mod sources;
 
 use alloc::format;
 use alloc::string::{String, ToString};

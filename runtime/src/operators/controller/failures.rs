@@ -1,8 +1,9 @@
 //! The last error of each failing key, for the status page and the metrics.
 
 use super::trigger::Trigger;
+use crate::workqueue::WorkError;
 use informer_core::Key;
-use informer_core::controller::{Finished, Verdict};
+use informer_core::controller::{Finished, ReconcileError, Verdict};
 use informer_core::time::Time;
 use std::collections::BTreeMap;
 
@@ -101,5 +102,12 @@ impl Failures {
 
     pub(super) fn iter(&self) -> impl Iterator<Item = (&Key, &Failure)> {
         self.by_key.iter()
+    }
+}
+
+// A work queue knows nothing of controllers, so this is not beside its trait.
+impl WorkError<()> for ReconcileError {
+    fn into_boxed(self) -> Box<dyn std::error::Error> {
+        self.message().into()
     }
 }

@@ -1,6 +1,5 @@
 //! [`WorkError`]: the errors that a worker's function can return.
 
-use informer_core::controller::ReconcileError;
 use std::error::Error;
 
 /// An error that [`WorkQueue::work`](crate::workqueue::WorkQueue::work) can log with its sources.
@@ -25,11 +24,5 @@ impl<E: Into<Box<dyn Error>>> WorkError<Box<dyn Error>> for E {
 impl WorkError<()> for Box<dyn Error + Send + Sync> {
     fn into_boxed(self) -> Box<dyn Error> {
         self
-    }
-}
-
-impl WorkError<()> for ReconcileError {
-    fn into_boxed(self) -> Box<dyn Error> {
-        self.message().into()
     }
 }

@@ -12,7 +12,8 @@ pub use error::WorkError;
 use super::{RateLimiter, WorkItem, WorkQueue};
 use crate::guard::{catch, drop_catching_panic};
 use crate::observe::tracing::{FailedAttempt, attempt_failed};
-use informer_core::__private::queue::{AttemptEnd, describe_with_sources, end_attempt};
+use informer_core::__private::errors::describe_with_sources;
+use informer_core::__private::queue::{AttemptEnd, end_attempt};
 use std::fmt::Debug;
 use std::hash::Hash;
 

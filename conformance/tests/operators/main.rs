@@ -10,3 +10,4 @@ mod node;
 mod numbers;
 mod one_way;
 mod stacks;
+mod stored;

@@ -166,3 +166,29 @@ fn saved_state_is_identified_by_its_origin_and_not_by_display_text() {
     assert!(error.contains("pods (API version v1)") && error.contains("pods (API version v2)"), "{error}");
     assert_eq!(factory().informer(v2.preloaded(read(&typed(), &file).unwrap())).unwrap_err().to_string(), error);
 }
+
+#[test]
+fn saved_state_and_page_tokens_of_f0307a7c_open() {
+    for (spec, file) in [
+        (spec(), released!("f0307a7c", "dynamic.jsonl")),
+        (selected().schema("widgets v1"), released!("f0307a7c", "selectors.jsonl")),
+    ] {
+        let (_factory, informer) = open(spec, file);
+        assert_eq!(versions(&informer), ["web/a@5", "web/b@5"]);
+        assert_eq!((labels(&informer).concat(), informer.lister().version()), ("xx".into(), "5".into()));
+    }
+    assert_eq!(labels(&open(typed(), released!("f0307a7c", "typed.jsonl")).1), ["x", "x"]);
+
+    let items = [item("a", "x"), item("b", "y")].map(|item| with_extra_field(&item));
+    let file = released!("f0307a7c", "own-schema.jsonl");
+    assert_eq!(first_list(typed().schema("pods v1"), file, &items), ("xy".into(), "b".into()));
+
+    let all = open(spec(), released!("f0307a7c", "dynamic.jsonl")).1.lister();
+    let widgets = open(selected().schema("widgets v1"), released!("f0307a7c", "selectors.jsonl")).1.lister();
+    for page in [
+        all.page_after(released!("f0307a7c", "dynamic.token"), 5),
+        widgets.namespace("web").page_after_matching(&selector(), released!("f0307a7c", "selectors.token"), 5),
+    ] {
+        assert_eq!(format!("{:?}", page.unwrap().objects), "[web/b@5]");
+    }
+}

@@ -30,8 +30,8 @@ pub(super) struct Fallbacks {
     interrupted_streams: u32,
     /// The last streaming list stalled before its first object or inside one.
     suspects_buffering: bool,
-    /// The server reads this resource from storage.
-    lacks_watch_cache: bool,
+    /// The first list had several pages.
+    pages_relists: bool,
     /// Replaces the configured page size after a response that was too large for the server's timeout.
     reduced_page_size: Option<u32>,
     /// The last paged list had no resource version.
@@ -93,13 +93,14 @@ impl Fallbacks {
 
 /// Paged lists.
 impl Fallbacks {
-    pub(super) fn has_watch_cache(&self) -> bool {
-        !self.lacks_watch_cache
+    pub(super) fn pages_relists(&self) -> bool {
+        self.pages_relists
     }
 
-    /// Records that the server has paged a list that a watch cache would have sent whole.
-    pub(super) fn watch_cache_missing(&mut self) {
-        self.lacks_watch_cache = true;
+    /// Records that the first list has several pages. The resource may lack a watch cache, as Events do, and the server
+    /// would then read a relist without a limit from etcd in one piece.
+    pub(super) fn first_list_was_paged(&mut self) {
+        self.pages_relists = true;
     }
 
     pub(super) fn reduced_page_size(&self) -> Option<u32> {

@@ -117,7 +117,7 @@ impl Reflector {
         }
         let freshness = self.freshness();
         // The watch cache can serve an unpaged list at our version, whereas pages would be read from etcd.
-        let limit = if matches!(freshness, Freshness::NotOlder(_)) && self.fallbacks.has_watch_cache() {
+        let limit = if matches!(freshness, Freshness::NotOlder(_)) && !self.fallbacks.pages_relists() {
             0
         } else {
             self.config.page_size
@@ -159,8 +159,8 @@ impl Reflector {
     fn next_page(&mut self, now: Time, mut listing: Listing, token: String) {
         listing.pages += 1;
         listing.page_objects = 0;
-        if listing.freshness == Freshness::Any {
-            self.fallbacks.watch_cache_missing();
+        if self.cursor.version().is_unset() {
+            self.fallbacks.first_list_was_paged();
         }
         let mut query = Vec::new();
         if listing.limit > 0 {

@@ -112,6 +112,7 @@ pub mod decode {
 /// What error messages may say, and what error responses mean.
 pub mod errors {
     pub use crate::escape::shorten;
+    pub use crate::redact::sources::describe_with_sources;
     pub use crate::redact::{MessageOrigin, redact};
     pub use crate::wire::status::may_be_applied;
 }
@@ -167,7 +168,7 @@ pub mod parse {
 
 /// Projections.
 pub mod projection {
-    pub use crate::decode::codec::projection_of;
+    pub use crate::decode::codec::{projection_of, rewrites_json};
     pub use crate::decode::job::decode_unchanged_again;
     pub use crate::decode::projection::{decode, decode_protobuf};
     pub use crate::object::no_metadata::NoMetadata;

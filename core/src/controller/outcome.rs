@@ -19,6 +19,7 @@
 //! assert_eq!(Verdict::from(reconcile("9s")), Verdict::RequeueAfter(Duration::from_secs(9)));
 //! ```
 
+use crate::redact::sources::describe_with_sources;
 use crate::time::Duration;
 use alloc::boxed::Box;
 use alloc::format;
@@ -119,32 +120,9 @@ impl ReconcileError {
     }
 }
 
-/// The most sources included in a message, so that a cyclic source chain cannot cause a hang.
-const MAX_SOURCES: usize = 16;
-
-/// The message of an error. For a `serde_json` error, quoted values are removed because they may be a Secret's.
-fn describe(error: &(dyn Error + 'static)) -> String {
-    match error.downcast_ref::<serde_json::Error>() {
-        Some(error) => crate::redact::describe_json_error(error),
-        None => error.to_string(),
-    }
-}
-
 impl<E: Into<Box<dyn Error + Send + Sync>>> From<E> for ReconcileError {
     fn from(error: E) -> Self {
-        let error = error.into();
-        let mut message = describe(&*error);
-        let mut source = error.source();
-        for _ in 0..MAX_SOURCES {
-            let Some(cause) = source else { break };
-            let cause_text = describe(cause);
-            if !message.contains(&cause_text) {
-                message.push_str(": ");
-                message.push_str(&cause_text);
-            }
-            source = cause.source();
-        }
-        ReconcileError { message, gives_up: false, min_delay: None }
+        ReconcileError { message: describe_with_sources(&*error.into()), gives_up: false, min_delay: None }
     }
 }
 
@@ -321,6 +299,9 @@ mod tests {
                 Some(&Endless)
             }
         }
-        assert_eq!(ReconcileError::from(Endless).message().matches('x').count(), 1 + MAX_SOURCES);
+        assert_eq!(
+            ReconcileError::from(Endless).message().matches('x').count(),
+            1 + crate::redact::sources::MAX_SOURCES
+        );
     }
 }

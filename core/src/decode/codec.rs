@@ -39,6 +39,7 @@ struct Options {
     schema: Option<Schema>,
     metadata_only: bool,
     projection: Option<Projection>,
+    rewrites_json: bool,
     /// See [`value_bytes`].
     value_bytes: usize,
     keep_managed_fields: bool,
@@ -70,6 +71,7 @@ impl<T: Object> Codec<T> {
             schema: T::protobuf_schema(&resource),
             metadata_only: T::is_metadata_only(),
             projection: T::PROJECTION,
+            rewrites_json: false,
             value_bytes: T::VALUE_BYTES,
             keep_managed_fields: true,
             parent_probe: None,
@@ -86,7 +88,8 @@ impl<T: 'static> Codec<T> {
     pub fn map_json(self, rewrite: impl Fn(&[u8]) -> Result<Vec<u8>, DecodeError> + Send + Sync + 'static) -> Self {
         let build = self.build;
         let build = move |json: &[u8], _, resource: &Resource| build(&rewrite(json)?, None, resource);
-        Codec { build: Arc::new(build), ..self }.json_only()
+        let options = Options { rewrites_json: true, ..self.options };
+        Codec { build: Arc::new(build), options, ..self }.json_only()
     }
 
     /// Adds a transform, which may change the value's type. It runs once on each object that is decoded, before the
@@ -185,6 +188,11 @@ pub fn decode_as_parents<T>(codec: &mut Codec<T>, probe: Probe, misfits: Misfits
 /// The projection that `codec` decodes, before any transform.
 pub fn projection_of<T>(codec: &Codec<T>) -> Option<Projection> {
     codec.options.projection
+}
+
+/// True if `codec` edits each object's JSON, so that its type may read fields that the kind lacks.
+pub fn rewrites_json<T>(codec: &Codec<T>) -> bool {
+    codec.options.rewrites_json
 }
 
 /// The size of the struct that `codec` builds, which hints at how much memory an object takes.

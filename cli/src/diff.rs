@@ -39,12 +39,11 @@ impl Change<'_> {
         for fields in SECRET_VALUES {
             let Some(rest) = self.path.strip_prefix(&fields.join(".")) else { continue };
             for value in [&mut self.old, &mut self.new].into_iter().flatten() {
-                match value.to_mut() {
+                let value = value.to_mut();
+                match value.as_object_mut() {
                     // The whole map was added or removed. Its keys are not secret.
-                    Value::Object(members) if rest.is_empty() => {
-                        members.values_mut().for_each(|it| *it = HIDDEN.into())
-                    }
-                    value => *value = HIDDEN.into(),
+                    Some(members) if rest.is_empty() => members.values_mut().for_each(|it| *it = HIDDEN.into()),
+                    Some(_) | None => *value = HIDDEN.into(),
                 }
             }
         }

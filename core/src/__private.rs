@@ -23,9 +23,9 @@ pub mod queue {
         queue.remember_dropped_keys();
     }
 
-    /// True if the workers have not finished with the key.
-    pub fn is_unfinished<K: Clone + Eq + Hash>(queue: &WorkQueue<K>, key: &K) -> bool {
-        queue.is_unfinished(key)
+    /// True if the workers have not finished with the key. `is_cached` says whether it has an object.
+    pub fn is_unfinished<K: Clone + Eq + Hash>(queue: &WorkQueue<K>, key: &K, is_cached: bool) -> bool {
+        queue.is_unfinished(key, is_cached)
     }
 
     /// When the key of a new ticket became ready.
@@ -59,7 +59,7 @@ pub mod acked {
 /// The objects that a saved state keeps for consumers that have not finished with their changes.
 pub mod saved {
     pub use crate::store::checkpoint::history::history;
-    pub use crate::store::checkpoint::unfinished::{ChangeKind, ConsumerId, Unfinished};
+    pub use crate::store::checkpoint::unfinished::{ChangeKind, ConsumerId, ForSaving, Unfinished};
 
     use crate::event::Notification;
     use crate::listener::Ring;
@@ -68,7 +68,7 @@ pub mod saved {
     use alloc::vec::Vec;
 
     /// Adds those of the `earlier` objects to a state that it does not have already.
-    pub fn with_earlier<T>(saved: Saved<T>, earlier: Vec<Obj<T>>) -> Saved<T> {
+    pub fn with_earlier<T>(saved: Saved<T>, earlier: ForSaving<Obj<T>>) -> Saved<T> {
         saved.with_earlier(earlier)
     }
 

@@ -40,7 +40,7 @@ impl<T: Send + Sync + 'static> Informer<T> {
     }
 
     /// Adds a handler, before or after the start. It receives every cached object and then the changes, one at a
-    /// time and in order. If it falls behind, its pending changes are coalesced: see [`Overflow`](crate::Overflow).
+    /// time and in order. If it falls behind, its notifications wait, up to a limit: see [`Overflow`](crate::Overflow).
     ///
     /// The handler runs on its own thread and may block. A panic is counted and the notification is skipped.
     ///

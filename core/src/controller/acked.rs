@@ -403,7 +403,10 @@ impl<T> fmt::Debug for Acknowledged<T> {
 
 /// True if the stream has not finished with the changes of `key` that it has recorded. That also holds after a stop.
 pub(crate) fn is_unfinished<T>(stream: &Acknowledged<T>, key: &Key) -> bool {
-    stream.controller.state(key).is_some() || stream.deleted.contains_key(key) || stream.other_initial.contains_key(key)
+    // A deletion stays in `deleted` until it is acknowledged, so a delay alone does not count.
+    stream.controller.queue().is_unfinished(key, true)
+        || stream.deleted.contains_key(key)
+        || stream.other_initial.contains_key(key)
 }
 
 /// Returns the objects of an item, so that the caller can keep them alive while it holds a lock.

@@ -14,11 +14,11 @@ use crate::object::projection::inspect::{Inspector, Reading};
 use crate::object::{DecodeError, Object, Resource, Schema};
 use alloc::format;
 use alloc::string::String;
-use serde::de::IgnoredAny;
+use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::Value;
 
 /// Implements [`Object::decode`].
-pub fn decode<T: Object>(json: &[u8], resource: &Resource) -> Result<T, DecodeError> {
+pub fn decode<T: DeserializeOwned>(json: &[u8], resource: &Resource) -> Result<T, DecodeError> {
     let inspector = Inspector::of::<T>();
     let typed = with_type(json, resource, inspector);
     let json = typed.as_ref().map_or(json, String::as_bytes);

@@ -1,7 +1,7 @@
 //! Ends a queue, at once or after its keys are done: client-go's `ShutDown` and `ShutDownWithDrain`.
 
 use super::timers::NO_TIMER;
-use super::{QueuePhase, WorkQueue};
+use super::{Place, QueuePhase, WorkQueue};
 use core::hash::{BuildHasher, Hash};
 
 /// Which keys the workers have not finished with. A saved state keeps the deleted objects of those keys.
@@ -11,10 +11,13 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
         self.dropped.get_or_insert_default();
     }
 
-    /// True if the key is ready, in processing, delayed or failing, or was lost to the shutdown.
-    pub(crate) fn is_unfinished(&self, key: &K) -> bool {
+    /// True if the key is ready, in processing or failing, or was lost to the shutdown.
+    ///
+    /// A delay counts only if the key has no cached object. Otherwise it is a periodic check, which never ends.
+    pub(crate) fn is_unfinished(&self, key: &K, is_cached: bool) -> bool {
         let was_dropped = self.dropped.as_ref().is_some_and(|dropped| dropped.contains(&self.hasher.hash_one(key)));
-        was_dropped || self.find(key).is_some()
+        was_dropped
+            || self.state(key).is_some_and(|state| state.place != Place::Idle || state.retries > 0 || !is_cached)
     }
 
     /// Notes an add that comes after the shutdown.

@@ -252,3 +252,45 @@ fn saved_state_with_another_schema_is_rejected_by_read_saved_and_by_the_factory(
     );
     assert!(of_a_type.unwrap_err().to_string().contains("has schema mine::Pod, not informer_core::"));
 }
+
+#[test]
+fn finished_deletion_is_not_saved_for_an_ended_consumer_once_a_new_object_has_the_name() {
+    let factory = factory();
+    let informer = factory.informer(spec().schema("pods")).unwrap();
+    let (_permanent, mut handler) = informer.handler(HandlerOptions::default(), |_: &_| ());
+    let (temporary, _deliveries) = informer.channel(HandlerOptions::default());
+    let mut driver = TestDriver::take(&factory);
+    driver.list(&["a", "b"]);
+    temporary.remove();
+    driver.watch("DELETED", "a", 6, "");
+    driver.watch("DELETED", "b", 7, "");
+    driver.event("ADDED", &recreated("a", 8));
+    while handler.step() == Step::Delivered {}
+
+    assert_eq!(format!("{:?}", informer.saved().unwrap().objects()), "[web/b@5, web/a@8]");
+}
+
+#[test]
+fn delayed_key_keeps_its_deletion_only_while_it_has_no_object() {
+    let factory = factory();
+    let informer = factory.informer(spec().schema("pods")).unwrap();
+    let queue = WorkQueue::new();
+    let (_registration, mut handler) = enqueuing_handler(&informer, &queue);
+    let mut driver = TestDriver::take(&factory);
+    driver.list(&["a", "b"]);
+    driver.watch("DELETED", "a", 6, "");
+    driver.watch("DELETED", "b", 7, "");
+    driver.event("ADDED", &recreated("a", 8));
+    while handler.step() == Step::Delivered {}
+    while let Some(key) = queue.try_get() {
+        queue.add_after(Key::clone(&key), Duration::from_secs(3600));
+        key.done();
+    }
+
+    assert_eq!(format!("{:?}", informer.saved().unwrap().objects()), "[web/b@5, web/a@8]");
+}
+
+/// An object with a uid that `object` does not use.
+fn recreated(name: &str, version: u32) -> String {
+    format!(r#"{{"metadata":{{"namespace":"web","name":"{name}","uid":"new","resourceVersion":"{version}"}}}}"#)
+}

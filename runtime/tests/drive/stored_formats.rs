@@ -65,7 +65,7 @@ fn labels<T: Object<Meta = LossyObjectMeta>>(informer: &InformerHandle<T>) -> [S
 /// A typed state in the current format. Its objects arrived as watch events, with fields that `Pod` drops.
 fn current_file() -> String {
     let factory = factory();
-    let informer = factory.informer(typed().schema("pods-1")).unwrap();
+    let informer = factory.informer(typed().schema("pods v1")).unwrap();
     let mut driver = TestDriver::take(&factory);
     driver.list(&[]);
     for name in ["a", "b"] {
@@ -92,7 +92,7 @@ fn first_list<T: Object<Meta = LossyObjectMeta>>(
         Ok(object)
     });
     // The released files have no schema name, which a transform now requires.
-    let (factory, informer) = open(spec.schema("pods-1"), file);
+    let (factory, informer) = open(spec.schema("pods v1"), file);
     let mut driver = TestDriver::take(&factory);
     driver.process(IoEvent::Start);
     driver.respond_to_list("5", items);
@@ -161,9 +161,9 @@ fn recorded_hash_is_not_trusted_for_an_edited_line() {
 #[test]
 fn saved_state_is_identified_by_its_origin_and_not_by_display_text() {
     let file = current_file();
-    let typed = || typed().schema("pods-1");
+    let typed = || typed().schema("pods v1");
     assert!(read(&typed(), &file.replace(r#""of":"pods""#, r#""of":"reworded""#)).is_ok());
-    let v2 = InformerSpec::<Pod>::of(Resource::namespaced("", "v2", "pods", "Pod")).schema("pods-1");
+    let v2 = InformerSpec::<Pod>::of(Resource::namespaced("", "v2", "pods", "Pod")).schema("pods v1");
     let error = read(&v2, &file).unwrap_err().to_string();
     assert!(error.contains("pods (API version v1)") && error.contains("pods (API version v2)"), "{error}");
     assert_eq!(factory().informer(v2.preloaded(read(&typed(), &file).unwrap())).unwrap_err().to_string(), error);

@@ -136,7 +136,16 @@ impl<'a> Update<'a> {
         match (stored, body) {
             (Value::Object(stored), Some(Value::Object(body))) => self.compare_members(path, stored, read, Some(body)),
             (Value::Object(stored), None) => self.compare_members(path, stored, read, None),
-            (Value::Array(stored), Some(Value::Array(body))) => self.compare_items(path, stored, read, Some(body)),
+            (Value::Array(stored), Some(Value::Array(body))) => {
+                let depth = path.len();
+                let mut completed = body.clone();
+                *body = match self.compare_items(path, stored, read, Some(&mut completed)) {
+                    Ok(()) => completed,
+                    Err(erasure) => self.with_stored_items(stored, read, body).ok_or(erasure)?,
+                };
+                path.truncate(depth);
+                Ok(())
+            }
             (Value::Array(stored), None) => self.compare_items(path, stored, read, None),
             // A scalar has no fields, and the program has replaced a value of another shape as a whole.
             _ => Ok(()),
@@ -192,6 +201,14 @@ impl<'a> Update<'a> {
             path.pop();
         }
         Ok(())
+    }
+
+    /// The stored items and then the new ones, if the program has left the list as it was read, or has only appended.
+    ///
+    /// That needs no counterpart for each item, which a type hides if it sorts them or fills in defaults.
+    fn with_stored_items(&self, stored: &[Value], read: &Value, body: &[Value]) -> Option<Vec<Value>> {
+        let read = read.as_array().filter(|read| self.has_version && !read.is_empty())?;
+        Some([stored, body.strip_prefix(read.as_slice())?].concat())
     }
 
     /// True for a member that stays on the server if the body lacks it.

@@ -93,7 +93,11 @@ fn removing_one_of_two_items_that_look_alike_is_refused() {
 #[test]
 fn type_that_reorders_a_list_never_moves_a_member_to_another_item() {
     let edit = |stored| update(&stored, |_: &mut BTreeSet<Item>| ());
-    assert_eq!(edit(json!([{"n": 2, "x": "b"}, {"n": 1, "x": "a"}])), refused("spec[0].x"));
+    let stored = json!([{"n": 2, "x": "b"}, {"n": 1, "x": "a"}]);
+    let insert = |n| update(&stored, |items: &mut BTreeSet<Item>| _ = items.insert(item(n)));
+    assert_eq!(insert(0), refused("spec[0].x"));
+    assert_eq!(insert(3), Ok(json!([stored[0], stored[1], {"n": 3}])));
+    assert_eq!(edit(stored.clone()), Ok(stored.clone()));
     assert_eq!(edit(json!([{"n": 2, "optional": true}, {"n": 1}])), Ok(json!([{"n": 1}, {"n": 2, "optional": true}])));
 }
 

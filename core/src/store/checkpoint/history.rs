@@ -7,6 +7,7 @@
 //! | A newer version | Nothing, because the initial state has the object |
 //! | A newer version, and the consumer has a filter | `Added` and `Updated`, in case the object has stopped matching |
 
+use super::unfinished::ForSaving;
 use crate::event::{Cause, Notification};
 use crate::object::{Obj, same_incarnation};
 use crate::store::Store;
@@ -48,19 +49,29 @@ fn push_versions<T>(versions: &[&Obj<T>], history: &mut Vec<Notification<T>>) {
     }
 }
 
-/// Returns the `earlier` objects in order, without duplicates and without those that `cached` has in the same or an older
-/// version.
-pub(super) fn missing_from<T>(mut earlier: Vec<Obj<T>>, cached: &[Obj<T>]) -> Vec<Obj<T>> {
+/// Returns the `earlier` objects to save, in order and without duplicates. It omits those that `cached` has in the same or
+/// an older version.
+pub(super) fn missing_from<T>(earlier: ForSaving<Obj<T>>, cached: &[Obj<T>]) -> Vec<Obj<T>> {
+    let mut objects = retain_against(earlier.finished_by_another, cached, is_same_object);
+    objects.extend(earlier.needed);
+    retain_against(objects, cached, |object, cached| !is_same_object(object, cached) || is_replaced_by(object, cached))
+}
+
+/// Sorts `earlier`, and keeps each object whose key is not cached, or that passes `keep` with the cached object.
+fn retain_against<T>(mut earlier: Vec<Obj<T>>, cached: &[Obj<T>], keep: fn(&Obj<T>, &Obj<T>) -> bool) -> Vec<Obj<T>> {
+    if earlier.is_empty() {
+        return earlier;
+    }
     sort(&mut earlier);
-    let mut is_missing = alloc::vec![true; earlier.len()];
+    let mut is_kept = alloc::vec![true; earlier.len()];
     for cached in cached {
         let first = earlier.partition_point(|object| object.key().as_str() < cached.key().as_str());
         let of_key = earlier[first..].iter().take_while(|object| object.key() == cached.key());
         for (offset, object) in of_key.enumerate() {
-            is_missing[first + offset] = !is_same_object(object, cached) || is_replaced_by(object, cached);
+            is_kept[first + offset] = keep(object, cached);
         }
     }
-    earlier.into_iter().zip(is_missing).filter_map(|(object, is_missing)| is_missing.then_some(object)).collect()
+    earlier.into_iter().zip(is_kept).filter_map(|(object, is_kept)| is_kept.then_some(object)).collect()
 }
 
 /// Sorts by key and then by age, and removes duplicates.
@@ -131,6 +142,9 @@ mod tests {
         let cached = [object("a", "a1", 5), object("b", "b2", 7)];
         let earlier = [("c", "c1", 1), ("a", "a1", 4), ("a", "a1", 5), ("a", "a1", 6), ("b", "b1", 2), ("c", "c1", 1)];
         let earlier = earlier.map(|(name, uid, version)| object(name, uid, version)).to_vec();
-        assert_eq!(format!("{:?}", missing_from(earlier, &cached)), "[ns/a@4, ns/b@2, ns/c@1]");
+        let needed = ForSaving { needed: earlier.clone(), finished_by_another: Vec::new() };
+        assert_eq!(format!("{:?}", missing_from(needed, &cached)), "[ns/a@4, ns/b@2, ns/c@1]");
+        let finished = ForSaving { needed: Vec::new(), finished_by_another: earlier };
+        assert_eq!(format!("{:?}", missing_from(finished, &cached)), "[ns/a@4, ns/c@1]");
     }
 }

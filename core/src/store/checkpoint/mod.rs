@@ -4,7 +4,7 @@
 //! ([`Store::preload`], [`InformerConfig::preloaded`]):
 //!
 //! - Readers see the saved objects immediately, but nothing is synced before the first complete list.
-//! - That list is requested at the saved version or later. Objects with an unchanged content hash are not decoded.
+//! - That list is a consistent read, and decodes every object again. A transform's saved result stays if its object is unchanged.
 //! - Once the list is complete, each handler receives the saved objects as initial adds, then the differences with
 //!   cause [`Relist`](crate::listener::Cause::Relist), and is then synced. Deletes have an unknown final state.
 //! - A handler added later receives the current state. The adapters also give it the deletions that the first list found.
@@ -224,7 +224,7 @@ impl<T> Saved<T> {
     }
 
     /// Puts those of the `earlier` objects in front that the cached ones have replaced or lack.
-    pub(crate) fn with_earlier(mut self, earlier: Vec<Obj<T>>) -> Self {
+    pub(crate) fn with_earlier(mut self, earlier: unfinished::ForSaving<Obj<T>>) -> Self {
         let mut objects = history::missing_from(earlier, &self.objects);
         self.earlier += objects.len();
         objects.append(&mut self.objects);
@@ -503,7 +503,8 @@ mod tests {
     #[test]
     fn earlier_objects_come_first_and_round_trip() {
         let deleted = Obj::new(Key::new("web", "b"), Uid::new("deleted"), Version::new("3"), 3);
-        let saved = saved().with_earlier(Vec::from([deleted]));
+        let saved = saved()
+            .with_earlier(unfinished::ForSaving { needed: Vec::from([deleted]), finished_by_another: Vec::new() });
         let mut lines: Vec<String> = saved.lines(|value| Ok(value.to_string())).collect::<Result<_, _>>().unwrap();
         assert!(lines[0].ends_with(r#""objects":3,"earlier":1}"#), "{}", lines[0]);
 

@@ -11,6 +11,9 @@
 //! | Is not added yet | Of the saved state that this run has started from | The next save |
 //!
 //! For a consumer with a filter, an update can mean a deletion. So it keeps the object that an update replaces too.
+//!
+//! The next run cannot tell its consumers apart, so all of them receive a kept deletion. One that has finished with it may
+//! have gone on to a new object of that name, whose data a repeated cleanup would delete. [`ForSaving`] marks those objects.
 
 use crate::object::{Key, KeyRef};
 use alloc::collections::VecDeque;
@@ -53,8 +56,18 @@ pub struct Unfinished<O> {
     has_listed: bool,
     /// The position of the current commit.
     position: u64,
+    /// The last position up to which any one consumer has finished with every commit.
+    finished_until: u64,
     limit: usize,
     released: Vec<O>,
+}
+
+/// The objects that a saved state needs beside the cached ones. Some can occur twice.
+pub struct ForSaving<O> {
+    /// These are always saved.
+    pub needed: Vec<O>,
+    /// Another consumer has finished with their change. They are not saved if a new object has their name.
+    pub finished_by_another: Vec<O>,
 }
 
 #[derive(Clone)]
@@ -144,6 +157,7 @@ impl<O: Clone> Unfinished<O> {
             has_had_consumer: false,
             has_listed: false,
             position: PRELOADED,
+            finished_until: 0,
             limit: MIN_LIMIT,
             released: Vec::new(),
         }
@@ -235,6 +249,9 @@ impl<O: Clone> Unfinished<O> {
         }
         consumer.incomplete_until.take_if(|until| *until <= position && consumer.entries.is_empty());
 
+        let finished_until = consumer.entries.front().map_or(position, |first| position.min(first.position - 1));
+        self.finished_until = self.finished_until.max(finished_until);
+
         // A consumer that is stuck has seen the oldest objects, and few of the newest.
         while consumer.entries.len() > self.limit {
             let Some(newest) = consumer.entries.pop_back() else { break };
@@ -259,8 +276,8 @@ impl<O: Clone> Unfinished<O> {
 
 /// Saving, and releasing objects.
 impl<O: Clone> Unfinished<O> {
-    /// Returns the objects that a saved state needs beside the cache as it was at `position`. Some can occur twice.
-    pub fn save(&mut self, position: u64) -> Vec<O> {
+    /// Returns the objects that a saved state needs beside the cache as it was at `position`.
+    pub fn save(&mut self, position: u64) -> ForSaving<O> {
         let mut entries: Vec<_> = self.ended.entries.iter().collect();
         for consumer in &self.running {
             entries.extend(&consumer.entries);
@@ -276,7 +293,12 @@ impl<O: Clone> Unfinished<O> {
 
         // An object of a later commit is either in that cache, or newer than it.
         entries.retain(|entry| entry.position <= position);
-        entries.into_iter().map(|entry| &entry.object).chain(&self.panicked).cloned().collect()
+        let (finished, needed): (Vec<_>, Vec<_>) =
+            entries.into_iter().partition(|entry| entry.position <= self.finished_until);
+        ForSaving {
+            needed: needed.into_iter().map(|entry| &entry.object).chain(&self.panicked).cloned().collect(),
+            finished_by_another: finished.into_iter().map(|entry| entry.object.clone()).collect(),
+        }
     }
 
     /// Applies the limit to the objects of consumers that have panicked or ended. Returns true if that releases any.
@@ -324,11 +346,24 @@ mod tests {
         let waiting = commit(&mut unfinished, Deleted, "c");
 
         unfinished.advance(PLAIN, done, &|key| key.name() == "a");
-        assert_eq!(unfinished.save(NOW), [queued, waiting]);
-        assert_eq!(unfinished.save(done), [queued]);
+        assert_eq!(unfinished.save(NOW).needed, [queued, waiting]);
+        assert_eq!(unfinished.save(done).needed, [queued]);
         assert_eq!(unfinished.take_released(), [done]);
         unfinished.advance(PLAIN, waiting, &|_| false);
-        assert!(unfinished.save(NOW).is_empty());
+        assert!(unfinished.save(NOW).needed.is_empty());
+    }
+
+    #[test]
+    fn deletion_that_one_consumer_has_finished_is_marked_for_the_others() {
+        let mut unfinished = Unfinished::new(1);
+        unfinished.add(PLAIN, false);
+        unfinished.add(FILTERED, true);
+        let finished = commit(&mut unfinished, Deleted, "a");
+        let queued = commit(&mut unfinished, Deleted, "b");
+        unfinished.advance(PLAIN, queued, &|key| key.name() == "b");
+        let saved = unfinished.save(NOW);
+        assert_eq!(saved.finished_by_another, [finished]);
+        assert_eq!(saved.needed, [queued, queued]);
     }
 
     #[test]
@@ -342,7 +377,7 @@ mod tests {
             commit(&mut unfinished, Added, name);
             commit(&mut unfinished, Deleted, name);
         }
-        assert_eq!(unfinished.save(NOW), [seen]);
+        assert_eq!(unfinished.save(NOW).needed, [seen]);
     }
 
     #[test]
@@ -353,14 +388,14 @@ mod tests {
         let seen = commit(&mut unfinished, Replaced, "a");
         commit(&mut unfinished, Replaced, "a");
         commit(&mut unfinished, Deleted, "a");
-        assert_eq!(unfinished.save(NOW), [seen]);
+        assert_eq!(unfinished.save(NOW).needed, [seen]);
     }
 
     #[test]
     fn later_consumer_starts_with_the_changes_since_the_saved_state_until_the_next_save() {
         let mut unfinished = Unfinished::new(1);
         unfinished.preload([(Key::new("ns", "earlier"), 0)].into_iter());
-        assert_eq!(unfinished.save(NOW), [0], "nothing is listed yet");
+        assert_eq!(unfinished.save(NOW).needed, [0], "nothing is listed yet");
         let listed = commit(&mut unfinished, Replaced, "a");
         commit(&mut unfinished, Replaced, "b");
         let watched = commit(&mut unfinished, Deleted, "b");
@@ -368,7 +403,7 @@ mod tests {
         assert_eq!(unfinished.objects_of(PLAIN), [0, listed, watched]);
 
         unfinished.advance(PLAIN, watched, &|_| false);
-        assert!(unfinished.save(NOW).is_empty());
+        assert!(unfinished.save(NOW).needed.is_empty());
         unfinished.add(FILTERED, true);
         assert!(unfinished.objects_of(FILTERED).is_empty());
     }

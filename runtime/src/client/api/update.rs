@@ -6,24 +6,26 @@ use super::request::ApiRequest;
 use crate::error::Error;
 use informer_core::__private::decode::decode_json;
 use informer_core::__private::number::canonical;
+use informer_core::__private::projection::decode;
 use informer_core::__private::update::{complete_update, is_sent_as_written, subresource_to_read};
-use informer_core::Key;
 use informer_core::object::{DecodeError, UpdateBody};
 use informer_core::wire::Verb;
+use informer_core::{Key, Resource};
 use serde_json::Value;
 use std::any::type_name;
 
 /// The type of an update's body, if it may lack fields.
 pub struct BodyType {
     name: &'static str,
-    round_trip: fn(&[u8]) -> Result<Vec<u8>, DecodeError>,
+    round_trip: fn(&[u8], &Resource) -> Result<Vec<u8>, DecodeError>,
 }
 
 impl BodyType {
     /// `None` if the body is sent as written.
     pub fn of<B: UpdateBody + ?Sized>(_: &B) -> Option<Self> {
         let name = type_name::<B::Owned>();
-        let round_trip = |json: &[u8]| Ok(body::encode(&decode_json::<B::Owned>(json)?)?);
+        // The cache decodes in this way, so a required field that the server omits is no error.
+        let round_trip = |json: &[u8], resource: &Resource| Ok(body::encode(&decode::<B::Owned>(json, resource)?)?);
         (!is_sent_as_written(name)).then_some(BodyType { name, round_trip })
     }
 
@@ -52,7 +54,8 @@ impl BodyType {
             }
             Err(error) => return Err(error),
         };
-        let round_trip = |json: &Value| decode_json(&(self.round_trip)(&body::encode(json)?)?).map(canonical);
+        let round_trip =
+            |json: &Value| decode_json(&(self.round_trip)(&body::encode(json)?, &update.resource)?).map(canonical);
         let written = decode_json(&update.body).map(canonical).map_err(|error| update.invalid(error))?;
         let completed = complete_update(&written, &stored, &update.subresource, &round_trip)
             .map_err(|erasure| update.invalid(format_args!("{} {erasure}", self.name)))?;

@@ -15,7 +15,7 @@ use super::shared::HandlerShared;
 use crate::guard::Quiet;
 use crate::sync::atomic::Ordering;
 use crate::sync::{Arc, Mutex};
-use informer_core::__private::saved::{ChangeKind, ConsumerId, Unfinished};
+use informer_core::__private::saved::{ChangeKind, ConsumerId, ForSaving, Unfinished};
 use informer_core::listener::Notification;
 use informer_core::time::{Duration, Time};
 use informer_core::{Key, Obj};
@@ -50,7 +50,7 @@ struct Consumer {
 
 /// What a saved state needs beside the cached objects.
 pub(crate) struct Earlier<T> {
-    pub(crate) objects: Vec<Obj<T>>,
+    pub(crate) objects: ForSaving<Obj<T>>,
     /// The name of a handler for which the limit has released an object. It is returned at most once.
     pub(crate) incomplete_for: Option<String>,
 }
@@ -104,7 +104,11 @@ impl KeptObjects {
         let released = state.unfinished.take_released();
         drop(state);
         drop(released);
-        Earlier { objects: objects.iter().map(restore).collect(), incomplete_for }
+        let objects = ForSaving {
+            needed: objects.needed.iter().map(restore).collect(),
+            finished_by_another: objects.finished_by_another.iter().map(restore).collect(),
+        };
+        Earlier { objects, incomplete_for }
     }
 }
 

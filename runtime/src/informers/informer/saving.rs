@@ -21,6 +21,9 @@ impl<T: Send + Sync + 'static> InformerHandle<T> {
     /// - Its key is waiting, in flight or failing in `items`, in the queue of `enqueue_to` or in a controller.
     /// - The consumer was removed, drained or dropped before the deletion, and may have seen the object.
     ///
+    /// Every consumer of the next run receives these deletions. So one is left out if another consumer has finished with it
+    /// and a new object has its name, unless a handler has panicked on it.
+    ///
     /// A consumer with a filter also gets its deletion of an object that has stopped matching. For that, the informer keeps
     /// the object's earlier version in the same way.
     ///

@@ -23,7 +23,7 @@ pub fn enqueuing_handler<T: Send + Sync + 'static>(
     let mut options = HandlerOptions::default().with_overflow(informer.backpressure());
 
     if informer.0.kept.is_some() {
-        options.own_queue = Some(track_unfinished_keys(queue));
+        options.own_queue = Some(track_unfinished_keys(informer, queue));
     }
 
     let store = Arc::clone(&informer.0.store);
@@ -44,8 +44,12 @@ pub fn enqueuing_handler<T: Send + Sync + 'static>(
 }
 
 /// Lets a saved state keep a deleted object until a worker has succeeded with its key.
-fn track_unfinished_keys(queue: &WorkQueue<Key>) -> OwnQueue {
+fn track_unfinished_keys<T: Send + Sync + 'static>(informer: &InformerHandle<T>, queue: &WorkQueue<Key>) -> OwnQueue {
     remember_dropped_keys(&mut queue.0.state.lock().queue);
     let queue = queue.clone();
-    OwnQueue::Workers(Arc::new(move |key| is_unfinished(&queue.0.state.lock().queue, key)))
+    let store = Arc::clone(&informer.0.store);
+    OwnQueue::Workers(Arc::new(move |key| {
+        let is_cached = store.has_object(key);
+        is_unfinished(&queue.0.state.lock().queue, key, is_cached)
+    }))
 }

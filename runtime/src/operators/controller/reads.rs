@@ -56,7 +56,8 @@ impl<T> Context<T> {
     ///
     /// # Errors
     ///
-    /// As [`read`](Self::read), for any object that matches.
+    /// As [`read`](Self::read), for any object that matches. If the whole informer is forbidden or cannot reach its server,
+    /// the result has the last known objects.
     pub fn read_matching<K: Object>(&self, lister: &Lister<K>, selector: &LabelSelector) -> Result<Vec<Obj<K>>, Error> {
         let query = Query::Selector(lister.scope().into(), selector.clone());
         let read =
@@ -74,7 +75,7 @@ impl<T> Context<T> {
     ///
     /// # Errors
     ///
-    /// As [`read`](Self::read), for any object in the result, and if the index does not exist.
+    /// As [`read_matching`](Self::read_matching), and if the index does not exist.
     pub fn read_indexed<K, V: IndexValue>(&self, index: &Index<K, V>, value: &V::Query) -> Result<Vec<Obj<K>>, Error> {
         let query = Query::Index(index.name().into(), V::to_text(value).into());
         let read = self.tracked(&index.store, "", query, || (index.store.undecodable(), index.try_get(value)));

@@ -46,7 +46,8 @@ pub(super) fn primary<T: Object>(
     let context = context.with_role(SourceRole::Parents);
     let is_built_in = are_built_in(&predicates);
     let mut options = options(informer, &context);
-    options.own_queue = Some(context.own_queue());
+    let store = Arc::clone(&informer.0.store);
+    options.own_queue = Some(context.own_queue(Box::new(move |key| store.has_object(key))));
 
     // The initial state has no notifications for the objects that do not decode.
     if reconcile_undecodable {

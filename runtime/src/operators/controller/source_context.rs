@@ -9,6 +9,7 @@ use crate::observe::Observed;
 use crate::reconcile::state::OperatorState;
 use crate::sync::{Arc, Mutex};
 use informer_core::__private::controller::{Dependencies, ParentUpdate};
+use informer_core::__private::queue::is_unfinished;
 use informer_core::controller::Keys;
 use informer_core::listener::{Cause, Notification};
 use informer_core::object::Meta;
@@ -58,13 +59,14 @@ impl SourceContext {
 
     /// Lets a saved state keep a deleted object until the controller has finished with its key. A stop drops retries, so
     /// every key counts as unfinished from then on.
-    pub(super) fn own_queue(&self) -> OwnQueue {
+    pub(super) fn own_queue(&self, is_cached: Box<dyn Fn(&Key) -> bool + Send + Sync>) -> OwnQueue {
         let core = Arc::downgrade(&self.core);
         OwnQueue::Workers(Arc::new(move |key| {
             let Some(core) = core.upgrade() else { return true };
+            let is_cached = is_cached(key);
             let state = core.state.lock();
             let queue = state.dispatcher.queue();
-            queue.is_shutting_down() || queue.state(key).is_some() || state.admission.is_held(key)
+            queue.is_shutting_down() || is_unfinished(queue, key, is_cached) || state.admission.is_held(key)
         }))
     }
 

@@ -235,6 +235,15 @@ impl Consumer {
         }
     }
 
+    /// Excuses a deleted object whose name a new object has. It is not saved if another consumer has finished with it.
+    pub(super) fn forget_replaced_objects(&self, saved: &Saved<DynamicObject>) {
+        if !matches!(self.way, Way::Queue) {
+            let is_saved = |uid: &str| saved.objects().iter().any(|pod| pod.uid().to_string() == uid);
+            let has_name = |uid: &str| saved.objects().iter().any(|pod| uid.starts_with(pod.key().name()));
+            self.copy.0.lock().unwrap().retain(|uid, _| is_saved(uid) || !has_name(uid));
+        }
+    }
+
     /// Fails unless the copy has exactly those of the `cached` objects that pass the consumer's filter.
     pub(super) fn compare_with(&self, cached: &[Obj<DynamicObject>]) -> Result<(), String> {
         if self.needs_restart {

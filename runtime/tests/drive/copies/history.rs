@@ -204,6 +204,9 @@ impl History {
         self.steps.push(format!("the program stops, and has saved {:?}", saved.objects()));
         for consumer in &self.consumers {
             consumer.forget_objects_after(&saved);
+            if self.consumers.len() > 1 {
+                consumer.forget_replaced_objects(&saved);
+            }
         }
         self.run.has_outage = true;
         for _ in 0..self.rng.below(4) {

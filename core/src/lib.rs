@@ -51,6 +51,7 @@ pub mod decode;
 mod escape;
 mod event;
 pub mod fifo;
+mod fnv;
 mod guard;
 pub mod informer;
 pub mod leader;

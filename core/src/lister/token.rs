@@ -7,6 +7,7 @@
 //! Tokens are untrusted input: whatever one contains, the page comes from the requested list. The checksum detects
 //! truncation and typing errors, but does not authenticate the token.
 
+use crate::fnv::fnv1a;
 use crate::selector::LabelSelector;
 use alloc::boxed::Box;
 use alloc::format;
@@ -44,13 +45,8 @@ impl ListId {
     /// Identifies the objects of `collection` that match `selector` in a namespace (`""` for all).
     pub fn new(collection: &str, namespace: &str, selector: &LabelSelector) -> Self {
         // NUL separates the parts, because no name or selector contains it.
-        ListId(fnv(format!("{collection}\0{namespace}\0{selector}").as_bytes()))
+        ListId(fnv1a(&[format!("{collection}\0{namespace}\0{selector}")]))
     }
-}
-
-/// FNV-1a. A token may outlive the process, so the hash must be the same in every build and release.
-fn fnv(bytes: &[u8]) -> u64 {
-    bytes.iter().fold(0xcbf2_9ce4_8422_2325, |hash, byte| (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3))
 }
 
 /// The position after a page: its last key, its list and its snapshot.
@@ -98,7 +94,7 @@ impl fmt::Display for PageToken {
         let body = self.body();
         let mut bytes = Vec::with_capacity(HEAD + self.after.len());
         bytes.push(FORMAT_VERSION);
-        bytes.extend((fnv(&body) as u32).to_be_bytes());
+        bytes.extend((fnv1a(&[&body]) as u32).to_be_bytes());
         bytes.extend(body);
         f.write_str(&URL_SAFE_NO_PAD.encode(&bytes))
     }
@@ -119,7 +115,7 @@ impl FromStr for PageToken {
         }
         let truncated = || broken("it is truncated");
         let (checksum, body) = rest.split_first_chunk().ok_or_else(truncated)?;
-        if u32::from_be_bytes(*checksum) != fnv(body) as u32 {
+        if u32::from_be_bytes(*checksum) != fnv1a(&[body]) as u32 {
             return Err(broken("a part of it is missing or was changed"));
         }
         let (list, rest) = body.split_first_chunk().ok_or_else(truncated)?;
@@ -262,7 +258,6 @@ mod tests {
             .map(|(kind, namespace, label)| ListId::new(kind, namespace, &label.parse().unwrap()).0)
             .collect();
         assert_eq!(ids.len(), lists.len());
-        assert_eq!(fnv(b"a"), 0xaf63_dc4c_8601_ec8c, "as published");
         assert_eq!(list("a,b").0, 0xa6b8_9ff6_06c7_4846, "issued tokens must stay valid");
     }
 }

@@ -1,6 +1,7 @@
 //! [`Shard`]: selects the objects whose hash is in one of several equal ranges.
 
 use crate::escape::shorten;
+use crate::fnv::fnv1a;
 use crate::rng::Rng;
 use alloc::format;
 use alloc::string::String;
@@ -135,12 +136,6 @@ crate::debug_is_display!(ShardError);
 
 impl core::error::Error for ShardError {}
 
-/// The 64-bit FNV-1a hash, which the API server uses.
-fn fnv1a(parts: &[&str]) -> u64 {
-    let bytes = parts.iter().flat_map(|part| part.bytes());
-    bytes.fold(0xcbf2_9ce4_8422_2325, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -148,7 +143,6 @@ mod tests {
 
     #[test]
     fn selectors_cover_the_servers_hash_space() {
-        assert_eq!(fnv1a(&["foo", "bar"]), 0x8594_4171_f739_67e8);
         let expected = [
             "shardRange(object.metadata.uid, '0x0000000000000000', '0x5555555555555556')",
             "shardRange(object.metadata.uid, '0x5555555555555556', '0xaaaaaaaaaaaaaaab')",

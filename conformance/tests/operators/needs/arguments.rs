@@ -163,6 +163,11 @@ fn json_log_has_no_duplicate_keys() {
     let entries: Vec<Value> = log.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
     let failure = entries.iter().find(|entry| entry["code"] == 403).unwrap();
     assert_eq!(failure["message"], "fault injected by the test");
+
+    let greeting = entries.iter().find(|entry| entry["message"] == "hello").unwrap();
+    assert_eq!(greeting["span"], json!({"name": "task", "task": "greeter"}));
+    let mut urls = entries.iter().filter_map(|entry| entry["url"].as_str());
+    assert!(urls.any(|url| url.contains("/configmaps?")), "{log}");
 }
 
 #[test]

@@ -231,9 +231,8 @@ impl Span {
 
     pub(crate) fn request(&self, request: &Request) {
         catching_panic(|| {
-            self.0.in_scope(
-                || tracing::debug!(target: TARGET, verb = %request.verb, target = request.target(), "request"),
-            );
+            self.0
+                .in_scope(|| tracing::debug!(target: TARGET, verb = %request.verb, url = request.target(), "request"));
         });
     }
 

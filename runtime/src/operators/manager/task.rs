@@ -276,7 +276,7 @@ impl Run {
     async fn run(mut self, host: Arc<dyn Host>) {
         let task = Arc::clone(&self.task);
         let scope = Arc::clone(&task) as Arc<dyn RequestScope>;
-        let span = tracing::info_span!("task", name = task.name);
+        let span = tracing::info_span!("task", task = task.name);
         let mut cancelled = Box::pin(task.wait_until(&*host, Task::is_cancelled));
         let result = poll_fn(|cx| {
             let Some(body) = self.body.as_mut().filter(|_| !task.is_cancelled()) else { return Poll::Ready(None) };

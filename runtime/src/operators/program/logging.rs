@@ -1,6 +1,5 @@
 //! The log of an operator's `main`.
 
-use super::json_log::JsonLog;
 use std::io::stderr;
 use tracing::Level;
 use tracing_subscriber::filter::Targets;
@@ -13,12 +12,10 @@ pub(super) fn install(level: Level, as_json: bool) -> Result<(), String> {
     let filter = filter()?.unwrap_or_default();
     // A filter that names only some targets, or a misspelt level, must not hide every failure.
     let filter = if filter.default_level().is_some() { filter } else { filter.with_default(level) };
-    let format = fmt::layer().with_ansi(false);
-    let format = if as_json {
-        format.with_writer(|| JsonLog).json().flatten_event(true).with_span_list(false).boxed()
-    } else {
-        format.with_writer(stderr).boxed()
-    };
+    let format = fmt::layer().with_ansi(false).with_writer(stderr);
+    // The JSON formatter adds the keys `timestamp`, `level`, `target` and `span` to an event, and `name` to a span. Our
+    // fields must have other names, or a line has a duplicate key.
+    let format = if as_json { format.json().flatten_event(true).with_span_list(false).boxed() } else { format.boxed() };
     _ = tracing_subscriber::registry().with(format).with(filter).try_init();
     Ok(())
 }

@@ -19,7 +19,6 @@ mod heartbeat;
 #[cfg(feature = "main")]
 mod invocation;
 #[cfg(feature = "main")]
-mod json_log;
 #[cfg(feature = "main")]
 mod logging;
 #[cfg(feature = "main")]

@@ -3,6 +3,7 @@
 use crate::error::Error;
 use crate::yaml;
 use serde_json::Value;
+use std::borrow::Cow;
 use std::fs::{self, File};
 use std::io::{self, Read};
 use std::path::Path;
@@ -62,7 +63,7 @@ fn from_file(path: &Path) -> Result<Vec<Fixture>, Error> {
         let mut bytes = Vec::new();
         let result = File::open(path).and_then(|file| file.take(MAX_BYTES as u64 + 1).read_to_end(&mut bytes));
         check_size(result.map_err(|error| Error::setup("cannot read it", error))?)?;
-        from_text(&decode(bytes)?)
+        from_text(&decode(&bytes)?)
     };
     let mut fixtures = read().map_err(|error| Error::setup(path.display(), error))?;
     fixtures.iter_mut().for_each(|fixture| fixture.origin = format!("{}, {}", path.display(), fixture.origin));
@@ -70,18 +71,12 @@ fn from_file(path: &Path) -> Result<Vec<Fixture>, Error> {
 }
 
 /// Reads UTF-8, or UTF-16 with a byte order mark, as Windows PowerShell writes it.
-fn decode(bytes: Vec<u8>) -> Result<String, Error> {
-    let invalid = |error: &dyn std::fmt::Display| Error::setup("invalid YAML", error);
-    let unit: fn([u8; 2]) -> u16 = match bytes[..] {
-        [0xff, 0xfe, ..] => u16::from_le_bytes,
-        [0xfe, 0xff, ..] => u16::from_be_bytes,
-        _ => {
-            let text = String::from_utf8(bytes).map_err(|error| invalid(&error))?;
-            return Ok(text.strip_prefix('\u{feff}').map(String::from).unwrap_or(text));
-        }
-    };
-    let (pairs, []) = bytes[2..].as_chunks() else { return Err(invalid(&"the UTF-16 text ends within a character")) };
-    String::from_utf16(&Vec::from_iter(pairs.iter().copied().map(unit))).map_err(|error| invalid(&error))
+fn decode(bytes: &[u8]) -> Result<Cow<'_, str>, Error> {
+    let (text, _, is_malformed) = encoding_rs::UTF_8.decode(bytes);
+    if is_malformed {
+        return Err(Error::setup("invalid YAML", "the text is neither UTF-8 nor UTF-16, or ends within a character"));
+    }
+    Ok(text)
 }
 
 fn check_size(bytes: usize) -> Result<(), Error> {

@@ -1,19 +1,26 @@
 //! Formats and parses the API's RFC 3339 timestamps, and parses the three HTTP date formats (RFC 9110, 5.6.7).
 
-use crate::time::civil;
 use alloc::format;
-use alloc::string::String;
+use alloc::string::{String, ToString};
+use jiff::civil::{DateTime, datetime};
+use jiff::{SignedDuration, Timestamp};
 
-/// Formats a Unix time as the API does: RFC 3339 in UTC, with whole seconds.
+/// Dates are counted from here as a [`DateTime`], because a [`Timestamp`] ends before `9999-12-31`, which means "never"
+/// in a certificate.
+const EPOCH: DateTime = datetime(1970, 1, 1, 0, 0, 0, 0);
+
+/// The HTTP date formats, after the day of the week.
+const HTTP_FORMATS: [&str; 3] = ["%d %b %Y %H:%M:%S GMT", "%d-%b-%y %H:%M:%S GMT", "%b %d %H:%M:%S %Y"];
+
+/// Formats a Unix time as the API does: RFC 3339 in UTC, with whole seconds. A time after the year 9999 becomes
+/// the last second of that year.
 ///
 /// ```
 /// assert_eq!(informer_core::wire::rfc3339(1_767_225_599), "2025-12-31T23:59:59Z");
 /// ```
 pub fn rfc3339(unix_seconds: u64) -> String {
-    let days = unix_seconds / 86_400;
-    let rest = unix_seconds % 86_400;
-    let (year, month, day) = civil(days);
-    format!("{year:04}-{month:02}-{day:02}T{:02}:{:02}:{:02}Z", rest / 3_600, rest / 60 % 60, rest % 60)
+    let since_epoch = SignedDuration::from_secs(unix_seconds.try_into().unwrap_or(i64::MAX));
+    format!("{:.0}Z", EPOCH.saturating_add(since_epoch))
 }
 
 /// Parses the output of [`rfc3339`] to a Unix time. Returns `None` for anything else, including other time zones and
@@ -25,117 +32,29 @@ pub fn rfc3339(unix_seconds: u64) -> String {
 /// ```
 pub fn rfc3339_seconds(text: &str) -> Option<u64> {
     let is_plain = text.len() == 20 && text.bytes().skip(4).step_by(3).eq(*b"--T::Z");
-    let (seconds, _) = parse_timestamp(text).filter(|_| is_plain)?;
-    seconds.try_into().ok()
+    let date: DateTime = text.strip_suffix('Z').filter(|_| is_plain)?.parse().ok()?;
+    date.duration_since(EPOCH).as_secs().try_into().ok()
 }
 
-/// Parses any RFC 3339 timestamp to a Unix time and its nanoseconds.
+/// Parses any RFC 3339 timestamp before `9999-12-30T22:00:01Z` to a Unix time and its nanoseconds.
 ///
 /// As in ISO 8601, the dashes and colons may be missing, and so may the seconds and the minutes. Annotations in brackets, from
 /// RFC 9557, are ignored.
 pub fn parse_timestamp(text: &str) -> Option<(i64, u32)> {
-    let text = text.split_once('[').filter(|_| text.ends_with(']')).map_or(text, |(text, _)| text);
-    let (date, rest) = text.split_once(['T', 't', ' '])?;
-    let (time, zone) = rest.split_at(rest.find(['Z', 'z', '+', '-'])?);
-    let (time, fraction) = time.split_once(['.', ',']).unwrap_or((time, "0"));
-    let [year_in_century, month, day] = pairs(date.get(2..)?, '-')?;
-    let year = 100 * number(date.get(..2)?, 2)? + year_in_century;
-    let offset = match zone.split_at(1) {
-        ("Z" | "z", "") => 0,
-        ("+", offset) => seconds_of_day(pairs(offset, ':')?)?,
-        ("-", offset) => -seconds_of_day(pairs(offset, ':')?)?,
-        _ => return None,
-    };
-    let seconds = seconds_at(year, month - 1, day, pairs(time, ':')?)? - offset;
-    let nanoseconds = number(fraction, 9)? * 10_i64.pow(9 - fraction.len() as u32);
-    Some((seconds, nanoseconds as u32))
-}
-
-/// One to three numbers of two digits, with or without a `separator` between them. Those that are missing are 0.
-fn pairs(mut text: &str, separator: char) -> Option<[i64; 3]> {
-    let mut numbers = [0; 3];
-    for slot in &mut numbers {
-        let (digits, rest) = text.split_at_checked(2)?;
-        *slot = number(digits, 2)?;
-        if rest.is_empty() {
-            return Some(numbers);
-        }
-        text = rest.strip_prefix(separator).unwrap_or(rest);
-    }
-    None
+    let nanoseconds = text.parse::<Timestamp>().ok()?.as_nanosecond();
+    Some((nanoseconds.div_euclid(1_000_000_000) as i64, nanoseconds.rem_euclid(1_000_000_000) as u32))
 }
 
 /// Parses an HTTP date to a Unix time: `Sun, 06 Nov 1994 08:49:37 GMT`, `Sunday, 06-Nov-94 08:49:37 GMT` or
-/// `Sun Nov  6 08:49:37 1994`. The day of the week is not checked. A two-digit year means 1970 to 2069.
+/// `Sun Nov  6 08:49:37 1994`. The day of the week is not checked. A two-digit year means 1969 to 2068.
 pub(crate) fn unix_seconds(text: &str) -> Option<i64> {
-    let mut parts = text.split([' ', ',']).filter(|part| !part.is_empty());
-    let _day_of_week = parts.next()?;
-    let first = parts.next()?;
-    let (day, month, year, time) = if let Some((day, rest)) = first.split_once('-') {
-        let (month, year) = rest.split_once('-')?;
-        let year = number(year, 2)?;
-        (number(day, 2)?, month, if year < 70 { 2000 + year } else { 1900 + year }, parts.next()?)
-    } else if first.as_bytes()[0].is_ascii_digit() {
-        let month = parts.next()?;
-        let year = parts.next()?;
-        (number(first, 2)?, month, number(year, 4)?, parts.next()?)
-    } else {
-        let day = parts.next()?;
-        let time = parts.next()?;
-        let year = parts.next()?;
-        // The only form without a zone.
-        return seconds(number(year, 4)?, first, number(day, 2)?, time).filter(|_| parts.next().is_none());
-    };
-    if parts.next()? != "GMT" || parts.next().is_some() {
-        return None;
-    }
-    seconds(year, month, day, time)
-}
+    let (_day_of_week, text) = text.trim().split_once([' ', ','])?;
+    let text = text.trim_start_matches([' ', ',']);
+    let date = HTTP_FORMATS.iter().find_map(|format| DateTime::strptime(format, text).ok())?;
 
-fn seconds(year: i64, month: &str, day: i64, time: &str) -> Option<i64> {
-    const MONTHS: [&str; 12] = ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
-    let month = MONTHS.iter().position(|&known| known == month)? as i64;
-    let mut clock = time.split(':').map(|part| number(part, 2));
-    let time = [clock.next()??, clock.next()??, clock.next()??];
-    seconds_at(year, month, day, time).filter(|_| year >= 1601 && clock.next().is_none())
-}
-
-/// The Unix time of a date in UTC, with a zero-based month.
-fn seconds_at(year: i64, month: i64, day: i64, time: [i64; 3]) -> Option<i64> {
-    let is_date = (0..12).contains(&month) && (1..=days_of(month, year)).contains(&day);
-    let time = seconds_of_day(time).filter(|_| is_date)?;
-    Some((days_before(year, month) + day - 1) * 86_400 + time)
-}
-
-/// A leap second counts as the first one of the next minute.
-fn seconds_of_day([hour, minute, second]: [i64; 3]) -> Option<i64> {
-    (hour < 24 && minute < 60 && second <= 60).then_some(hour * 3600 + minute * 60 + second)
-}
-
-fn is_leap(year: i64) -> bool {
-    year % 4 == 0 && (year % 100 != 0 || year % 400 == 0)
-}
-
-/// Days of a month that is counted from 0.
-fn days_of(month: i64, year: i64) -> i64 {
-    match month {
-        1 => 28 + i64::from(is_leap(year)),
-        3 | 5 | 8 | 10 => 30,
-        _ => 31,
-    }
-}
-
-/// Days from 1970 to the first of a month that is counted from 0.
-fn days_before(year: i64, month: i64) -> i64 {
-    let years = year - 1;
-    let to_new_year = years * 365 + years / 4 - years / 100 + years / 400 - 719_162;
-    to_new_year + (0..month).map(|earlier| days_of(earlier, year)).sum::<i64>()
-}
-
-/// A decimal of one to `digits` digits.
-fn number(text: &str, digits: usize) -> Option<i64> {
-    let is_number = text.len() <= digits && text.bytes().all(|byte| byte.is_ascii_digit());
-    if is_number { text.parse().ok() } else { None }
+    // jiff also takes a short year for `%Y`, and a month in any case.
+    let is_exact = date.year() >= 1601 && text.contains(&date.strftime("%b").to_string());
+    is_exact.then(|| date.duration_since(EPOCH).as_secs())
 }
 
 #[cfg(test)]
@@ -154,9 +73,17 @@ mod tests {
             (1_767_225_600, "2026-01-01T00:00:00Z"),
             (4_107_542_399, "2100-02-28T23:59:59Z"),
             (4_107_542_400, "2100-03-01T00:00:00Z"),
+            (253_402_300_799, "9999-12-31T23:59:59Z"),
         ] {
             assert_eq!(rfc3339(seconds), text);
             assert_eq!(rfc3339_seconds(text), Some(seconds));
+        }
+    }
+
+    #[test]
+    fn rfc3339_ends_with_the_year_9999() {
+        for seconds in [253_402_300_800, i64::MAX as u64, u64::MAX] {
+            assert_eq!(rfc3339(seconds), "9999-12-31T23:59:59Z");
         }
     }
 
@@ -192,6 +119,7 @@ mod tests {
             assert_eq!(parse_timestamp(text), Some((1_767_225_600, milliseconds * 1_000_000)), "{text}");
         }
         assert_eq!(parse_timestamp("0001-01-01T00:00:00Z"), Some((-62_135_596_800, 0)));
+        assert_eq!(parse_timestamp("1969-12-31T23:59:59.75Z"), Some((-1, 750_000_000)));
     }
 
     #[test]
@@ -239,6 +167,7 @@ mod tests {
             "Sun, 00 Nov 1994 08:49:37 GMT",
             "Sun, 06 Nov 1994 24:00:00 GMT",
             "Sun, 06 Nov 1994 08:49 GMT",
+            "Sun, 06 Nov 94 08:49:37 GMT",
             "Sun, 06 nov 1994 08:49:37 GMT",
             "Sun, 6-Nov 08:49:37 GMT",
             "Sun, +6 Nov 1994 08:49:37 GMT",

@@ -1,7 +1,6 @@
 //! Formats a protobuf timestamp as the server does in JSON, without allocating.
 
 use super::reader::Invalid;
-use crate::time::civil;
 
 const TEMPLATE: [u8; 27] = *b"0000-00-00T00:00:00.000000Z";
 
@@ -35,4 +34,18 @@ pub(super) fn format(seconds: i64, micros: Option<u32>, buffer: &mut [u8; 27]) -
     let zone = if micros.is_some() { 26 } else { 19 };
     buffer[zone] = b'Z';
     core::str::from_utf8(&buffer[..=zone]).map_err(|_| Invalid)
+}
+
+/// Year, month and day of a day counted from 1970-01-01. Years start in March here, so that a leap day comes last;
+/// 400 years always have 146,097 days.
+fn civil(days: u64) -> (u64, u64, u64) {
+    let shifted = days + 719_468;
+    let era = shifted / 146_097;
+    let day_of_era = shifted % 146_097;
+    let year_of_era = (day_of_era - day_of_era / 1_460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
+    let day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
+    let month = (5 * day_of_year + 2) / 153;
+    let day = day_of_year - (153 * month + 2) / 5 + 1;
+    let month = if month < 10 { month + 3 } else { month - 9 };
+    (era * 400 + year_of_era + u64::from(month <= 2), month, day)
 }

@@ -15,6 +15,8 @@
 //! ```
 
 use crate::error::{ConfigError, ConfigErrorKind};
+use fluent_uri::UriRef;
+use fluent_uri::component::Host;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, percent_encode};
 use std::fmt;
 use std::net::{Ipv4Addr, Ipv6Addr};
@@ -26,6 +28,10 @@ pub(crate) const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.
 /// The longest socket path that every Unix accepts: `sun_path` has 104 bytes on macOS and 108 on Linux, including a
 /// NUL.
 const MAX_SOCKET_PATH: usize = 103;
+
+const NO_HOST: &str = "has no host; write https://host:port";
+const NOT_IPV6: &str = "the text in brackets is not an IPv6 address";
+const INVALID_PORT: &str = "the port must be a number from 1 to 65535";
 
 /// Whether the connection is encrypted.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
@@ -112,39 +118,9 @@ impl Endpoint {
                 "credentials do not belong in the address; give a token, a password or a certificate instead",
             ));
         }
-        let (host, port) = match authority.strip_prefix('[') {
-            Some(inner) => {
-                let (host, after) =
-                    inner.split_once(']').ok_or_else(|| fail("the bracket of the IPv6 address is not closed"))?;
-                if host.contains('%') {
-                    return Err(fail("IPv6 zones are not supported; use an address without one"));
-                }
-                let host: Ipv6Addr = host.parse().map_err(|_| fail("the text in brackets is not an IPv6 address"))?;
-                let port = match after.strip_prefix(':') {
-                    Some(port) => Some(port),
-                    None if after.is_empty() => None,
-                    None => return Err(fail("after the bracket only a port can follow, as in [::1]:6443")),
-                };
-                (host.to_string(), port)
-            }
-            None => {
-                let (host, port) = match authority.split_once(':') {
-                    Some((host, port)) => (host, Some(port)),
-                    None => (authority, None),
-                };
-                if port.is_some_and(|port| port.contains(':')) {
-                    return Err(fail("an IPv6 address needs brackets, as in https://[::1]:6443"));
-                }
-                (host_name(host).map_err(fail)?, port)
-            }
-        };
-        let port = match port {
-            None | Some("") => scheme.default_port(),
-            Some(digits) => match digits.parse::<u16>() {
-                Ok(port) if port > 0 && digits.bytes().all(|b| b.is_ascii_digit()) => port,
-                _ => return Err(fail("the port must be a number from 1 to 65535")),
-            },
-        };
+        // The path is not parsed, because kubectl accepts characters there that RFC 3986 does not, such as `|`.
+        let (host, port) = host_and_port(authority).map_err(fail)?;
+        let port = port.unwrap_or(scheme.default_port());
         Ok(Endpoint { scheme, host, port, base_path: path.trim_end_matches('/').to_owned(), socket: None })
     }
 
@@ -262,11 +238,45 @@ fn percent_decoded(text: &str) -> Result<String, String> {
     String::from_utf8(bytes).map_err(|_| "the socket's path is not UTF-8; use another one".to_owned())
 }
 
+/// Parses `host[:port]`. An IPv6 address loses its brackets.
+fn host_and_port(text: &str) -> Result<(String, Option<u16>), &'static str> {
+    let reference = format!("//{text}");
+    let reference = UriRef::parse(reference.as_str()).map_err(|_| authority_mistake(text))?;
+    let authority = reference.authority().ok_or(NO_HOST)?;
+    let host = match authority.host_parsed() {
+        Host::Ipv6(address) => address.to_string(),
+        Host::IpvFuture { .. } => return Err(NOT_IPV6),
+        Host::Ipv4(_) | Host::RegName(_) => host_name(authority.host())?,
+    };
+    match authority.port_to_u16() {
+        Ok(Some(0)) | Err(_) => Err(INVALID_PORT),
+        Ok(port) => Ok((host, port)),
+    }
+}
+
+/// Says what is wrong with a `host[:port]` that did not parse. The parser's own error has only a position.
+fn authority_mistake(text: &str) -> &'static str {
+    let Some(bracketed) = text.strip_prefix('[') else {
+        let (host, port) = text.split_once(':').unwrap_or((text, ""));
+        if port.contains(':') {
+            return "an IPv6 address needs brackets, as in https://[::1]:6443";
+        }
+        return host_name(host).err().unwrap_or(INVALID_PORT);
+    };
+    match bracketed.split_once(']') {
+        None => "the bracket of the IPv6 address is not closed",
+        Some((host, _)) if host.contains('%') => "IPv6 zones are not supported; use an address without one",
+        Some((host, _)) if host.parse::<Ipv6Addr>().is_err() => NOT_IPV6,
+        Some((_, after)) if after.starts_with(':') => INVALID_PORT,
+        Some(_) => "after the bracket only a port can follow, as in [::1]:6443",
+    }
+}
+
 /// Validates a host name or IPv4 address and lowercases it. Removes a trailing dot, which certificates never have.
 fn host_name(host: &str) -> Result<String, &'static str> {
     let host = host.strip_suffix('.').unwrap_or(host);
     if host.is_empty() {
-        return Err("has no host; write https://host:port");
+        return Err(NO_HOST);
     }
     if host.len() > 253 || host.split('.').any(|label| label.is_empty() || label.len() > 63) {
         return Err("the host name has an empty part, a part of more than 63 characters, or more than 253 in all");
@@ -317,6 +327,14 @@ mod tests {
             );
             assert_eq!(Endpoint::parse(&end.to_string()).unwrap(), end);
         }
+    }
+
+    #[test]
+    fn base_path_is_kept_as_written() {
+        assert_eq!(
+            Endpoint::parse("https://a/org|team/[1]/a%2Fb/../c").unwrap().base_path(),
+            "/org|team/[1]/a%2Fb/../c"
+        );
     }
 
     #[test]
@@ -383,6 +401,9 @@ mod tests {
             ("https://[::1]6443", "only a port can follow"),
             ("https://[fe80::1%25eth0]", "IPv6 zones are not supported"),
             ("https://[10.0.0.1]", "is not an IPv6 address"),
+            ("https://[v1.a]", "is not an IPv6 address"),
+            ("https://[::1]:x", "the port must be a number from 1 to 65535"),
+            ("https://a|b:80", "letters, digits"),
             ("https://10.0.0.256", "looks like an IPv4 address but is not valid"),
             ("https://a..b", "has an empty part"),
             ("https://a%2eb", "letters, digits"),

@@ -45,17 +45,17 @@ const FIELDS: &[&str] = &[
 ];
 
 /// Decodes UTF-8, or UTF-16 with a byte order mark, which Windows PowerShell writes.
+///
+/// UTF-8 keeps its byte order mark, because refreshed OIDC tokens are saved by writing this text back.
 pub(super) fn decode(bytes: Vec<u8>) -> Result<String, ConfigError> {
-    let utf16 = |bytes: &[u8], unit: fn([u8; 2]) -> u16| match bytes.as_chunks() {
-        (pairs, []) => char::decode_utf16(pairs.iter().copied().map(unit)).collect::<Result<_, _>>().ok(),
-        _ => None,
-    };
-    let text = match bytes.as_slice() {
-        [0xff, 0xfe, rest @ ..] => utf16(rest, u16::from_le_bytes),
-        [0xfe, 0xff, rest @ ..] => utf16(rest, u16::from_be_bytes),
-        _ => String::from_utf8(bytes).ok(),
-    };
-    text.ok_or_else(|| syntax("is neither UTF-8 nor UTF-16 text; save it as UTF-8".into()))
+    String::from_utf8(bytes).or_else(|not_utf8| {
+        // A byte order mark overrides the encoding.
+        let (text, _, is_malformed) = encoding_rs::UTF_8.decode(not_utf8.as_bytes());
+        if is_malformed {
+            return Err(syntax("is neither UTF-8 nor UTF-16 text; save it as UTF-8".into()));
+        }
+        Ok(text.into_owned())
+    })
 }
 
 /// Parses the first document. Of a repeated key, the last value counts.

@@ -304,6 +304,11 @@ fn hostile_files_end_in_errors() {
 }
 
 #[test]
+fn utf8_keeps_its_byte_order_mark_for_writing_back() {
+    assert_eq!(super::parse::decode("\u{feff}a: b".into()).unwrap(), "\u{feff}a: b");
+}
+
+#[test]
 fn utf16_is_read_in_both_byte_orders() {
     let text = format!("\u{feff}{}", single(HTTPS, "as: zoë🙂").replace('\n', "\r\n"));
     for order in [u16::to_le_bytes, u16::to_be_bytes] {

@@ -29,9 +29,7 @@ impl Crc32 {
 
     /// Adds `bytes` to the checksum.
     pub fn update(&mut self, bytes: &[u8]) {
-        let mut hasher = crc32fast::Hasher::new_with_initial(self.0);
-        hasher.update(bytes);
-        self.0 = hasher.finalize();
+        self.0 = zlib_rs::crc32::crc32(self.0, bytes);
     }
 
     /// The checksum of all bytes so far.

@@ -4,12 +4,6 @@
 //! its input arrives, and accepts concatenated members. It verifies checksums and sizes, so that a damaged list does
 //! not reach the cache.
 //!
-//! ```text
-//! Header ─► Extra, Name, Comment, HeaderSum (those that the flags announce) ─► Deflate ─► Trailer ─► Boundary
-//!    ▲                                                                                        first byte │
-//!    └───────────────────────────────────────────────────────────────────────────────────────────────────┘
-//! ```
-//!
 //! ```
 //! use informer_core::wire::Gunzip;
 //!
@@ -24,17 +18,19 @@
 //! assert!(gunzip.is_complete());
 //! ```
 
-use super::crc32::Crc32;
 use alloc::boxed::Box;
 use alloc::vec;
 use core::fmt;
-use miniz_oxide::inflate::TINFLStatus;
-use miniz_oxide::inflate::core::inflate_flags::{TINFL_FLAG_HAS_MORE_INPUT, TINFL_FLAG_IGNORE_ADLER32};
-use miniz_oxide::inflate::core::{DecompressorOxide, decompress};
+use zlib_rs::{Inflate, InflateFlush, Status};
 
-/// The size of the window and of the largest output chunk. It is twice deflate's look-back distance, and a power of
-/// two.
-const WINDOW: usize = 64 << 10;
+/// The size of the largest output chunk.
+const MAX_CHUNK: usize = 64 << 10;
+
+/// In zlib's notation, a gzip header (16) and the largest window (15).
+const GZIP_WINDOW_BITS: u8 = 16 + 15;
+
+/// The first byte of every member.
+const MAGIC: u8 = 0x1f;
 
 /// Why gzip could not be read.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -76,62 +72,21 @@ crate::debug_is_display!(GzipError);
 
 impl core::error::Error for GzipError {}
 
-// The flags of a header.
-const HEADER_SUM: u8 = 1 << 1;
-const EXTRA: u8 = 1 << 2;
-const NAME: u8 = 1 << 3;
-const COMMENT: u8 = 1 << 4;
-const RESERVED: u8 = 0b1110_0000;
-
-/// The part that is read next. A number counts the bytes of that part that are already read.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Part {
-    /// Between two members, or before the first one.
-    Boundary,
-    Header(u8),
-    ExtraLength(u8),
-    Extra,
-    Name,
-    Comment,
-    HeaderSum(u8),
-    Deflate,
-    Trailer(u8),
-    Failed(GzipError),
-}
-
 /// Decompresses a body of one or more gzip members.
 pub struct Gunzip {
-    part: Part,
+    /// The decoder of the unfinished member. Each member needs a new one, because `Inflate::reset` turns gzip off.
+    member: Option<Box<Inflate>>,
     pub(super) is_first: bool,
-    flags: u8,
-    /// Little-endian bytes that are being collected: a length, a checksum, a trailer.
-    collected: u64,
-    header_sum: Crc32,
-    content_sum: Crc32,
-    /// Length of the content, modulo 2³² as in the trailer.
-    length: u32,
-    /// This and the window are allocated with the first compressed data. When many informers start, most have only their
-    /// headers for a while, and a small list then frees both before the next one needs them.
-    inflate: Option<Box<DecompressorOxide>>,
-    window: Box<[u8]>,
-    at: usize,
+    failure: Option<GzipError>,
+    /// Allocated with the first data. When many informers start, most have only their response headers for a while, and
+    /// a small list then frees its buffers before the next one needs them.
+    output: Box<[u8]>,
 }
 
 impl Gunzip {
-    /// Creates a decoder for one body. It allocates about 75 KB when the data begin.
+    /// Creates a decoder for one body. It allocates 64 KiB when the data begin, and about 50 KB more within a member.
     pub fn new() -> Self {
-        Gunzip {
-            part: Part::Boundary,
-            is_first: true,
-            flags: 0,
-            collected: 0,
-            header_sum: Crc32::new(),
-            content_sum: Crc32::new(),
-            length: 0,
-            inflate: None,
-            window: Box::default(),
-            at: 0,
-        }
+        Gunzip { member: None, is_first: true, failure: None, output: Box::default() }
     }
 
     /// Consumes bytes from the front of `input` and returns the next chunk of content, of 1 byte to 64 KiB. Returns
@@ -141,154 +96,61 @@ impl Gunzip {
     ///
     /// If the input is damaged. Earlier output must not be trusted, and the decoder stays failed.
     pub fn pull(&mut self, input: &mut &[u8]) -> Result<Option<&[u8]>, GzipError> {
-        let pulled = self.advance(input).inspect_err(|&error| self.part = Part::Failed(error))?;
-        Ok(pulled.map(|piece| &self.window[piece]))
+        if let Some(error) = self.failure {
+            return Err(error);
+        }
+        let written = self.fill_output(input).inspect_err(|&error| self.failure = Some(error))?;
+        Ok((written > 0).then(|| &self.output[..written]))
     }
 
     /// True if the body may end here: before the first member or after a complete one.
     pub fn is_complete(&self) -> bool {
-        self.part == Part::Boundary
+        self.member.is_none() && self.failure.is_none()
     }
 
-    /// Consumes input until there is output, and returns its range. `None` means that more input is needed.
-    fn advance(&mut self, input: &mut &[u8]) -> Result<Option<core::ops::Range<usize>>, GzipError> {
+    /// Consumes input until there is output, and returns its length. Zero means that more input is needed.
+    fn fill_output(&mut self, input: &mut &[u8]) -> Result<usize, GzipError> {
         loop {
-            match self.part {
-                Part::Failed(error) => return Err(error),
-                Part::Deflate => {
-                    let piece = self.inflate(input)?;
-                    if !piece.is_empty() {
-                        return Ok(Some(piece));
-                    }
-                    if self.part == Part::Deflate {
-                        return Ok(None);
-                    }
-                }
-                Part::Boundary
-                | Part::Header(_)
-                | Part::ExtraLength(_)
-                | Part::Extra
-                | Part::Name
-                | Part::Comment
-                | Part::HeaderSum(_)
-                | Part::Trailer(_) => {
-                    let Some((&byte, rest)) = input.split_first() else { return Ok(None) };
-                    *input = rest;
-                    self.part = self.byte(byte)?;
-                }
+            let wrong_magic = if self.is_first { GzipError::NotGzip } else { GzipError::TrailingGarbage };
+            let member = match (&mut self.member, input.first()) {
+                (Some(member), _) => member,
+                (None, None) => return Ok(0),
+                (none, Some(&MAGIC)) => none.insert(Box::new(Inflate::new(true, GZIP_WINDOW_BITS))),
+                // zlib waits for two bytes, so it would report one stray byte as a truncated member.
+                (None, Some(_)) => return Err(wrong_magic),
+            };
+            if self.output.is_empty() {
+                self.output = vec![0; MAX_CHUNK].into_boxed_slice();
+            }
+
+            let read_before = member.total_in();
+            let written_before = member.total_out();
+            let status = member.decompress(input, &mut self.output, InflateFlush::NoFlush);
+            let status = status.map_err(|_| damage(member, wrong_magic))?;
+            *input = &input[(member.total_in() - read_before) as usize..];
+            let written = (member.total_out() - written_before) as usize;
+
+            if status != Status::StreamEnd {
+                return Ok(written);
+            }
+            self.member = None;
+            self.is_first = false;
+            if written > 0 {
+                return Ok(written);
             }
         }
     }
+}
 
-    /// Consumes one header or trailer byte and returns the next state.
-    fn byte(&mut self, byte: u8) -> Result<Part, GzipError> {
-        if !matches!(self.part, Part::HeaderSum(_) | Part::Trailer(_)) {
-            if self.part == Part::Boundary {
-                self.header_sum = Crc32::new();
-            }
-            self.header_sum.update(&[byte]);
-        }
-        let collect = |collected: u64, read: u8| collected | u64::from(byte) << (8 * read);
-        Ok(match self.part {
-            Part::Boundary if byte == 0x1f => Part::Header(1),
-            Part::Boundary if self.is_first => return Err(GzipError::NotGzip),
-            Part::Boundary => return Err(GzipError::TrailingGarbage),
-            Part::Header(1) if byte != 0x8b => {
-                return Err(if self.is_first { GzipError::NotGzip } else { GzipError::TrailingGarbage });
-            }
-            Part::Header(2) if byte != 8 => return Err(GzipError::Unsupported),
-            Part::Header(3) if byte & RESERVED != 0 => return Err(GzipError::Unsupported),
-            Part::Header(3) => {
-                self.flags = byte;
-                Part::Header(4)
-            }
-            // The timestamp, level and operating system are ignored.
-            Part::Header(9) => self.next_part(Part::Header(9)),
-            Part::Header(read) => Part::Header(read + 1),
-            Part::ExtraLength(read) => {
-                self.collected = collect(self.collected, read);
-                match (read, self.collected) {
-                    (0, _) => Part::ExtraLength(1),
-                    (_, 0) => self.next_part(Part::Extra),
-                    _ => Part::Extra,
-                }
-            }
-            Part::Extra => {
-                self.collected -= 1;
-                if self.collected == 0 { self.next_part(Part::Extra) } else { Part::Extra }
-            }
-            Part::Name if byte == 0 => self.next_part(Part::Name),
-            Part::Comment if byte == 0 => self.next_part(Part::Comment),
-            Part::HeaderSum(read) => {
-                self.collected = collect(self.collected, read);
-                match read {
-                    0 => Part::HeaderSum(1),
-                    _ if self.collected != u64::from(self.header_sum.value() & 0xffff) => {
-                        return Err(GzipError::HeaderChecksum);
-                    }
-                    _ => self.next_part(Part::HeaderSum(1)),
-                }
-            }
-            Part::Trailer(read) => {
-                self.collected = collect(self.collected, read);
-                match read {
-                    3 if self.collected != u64::from(self.content_sum.value()) => return Err(GzipError::Checksum),
-                    7 if self.collected >> 32 != u64::from(self.length) => return Err(GzipError::Length),
-                    7 => {
-                        self.is_first = false;
-                        Part::Boundary
-                    }
-                    _ => Part::Trailer(read + 1),
-                }
-            }
-            same @ (Part::Name | Part::Comment | Part::Deflate | Part::Failed(_)) => same,
-        })
-    }
-
-    /// Returns the next header part that the flags announce after `part`, or starts decompression.
-    fn next_part(&mut self, part: Part) -> Part {
-        self.collected = 0;
-        let parts = [
-            (EXTRA, Part::Extra, Part::ExtraLength(0)),
-            (NAME, Part::Name, Part::Name),
-            (COMMENT, Part::Comment, Part::Comment),
-            (HEADER_SUM, Part::HeaderSum(1), Part::HeaderSum(0)),
-        ];
-        let done = parts.iter().position(|&(_, last, _)| last == part).map_or(0, |index| index + 1);
-        for &(flag, _, first) in &parts[done..] {
-            if self.flags & flag != 0 {
-                return first;
-            }
-        }
-        if let Some(inflate) = &mut self.inflate {
-            inflate.init();
-        }
-        self.content_sum = Crc32::new();
-        self.length = 0;
-        self.at = 0;
-        Part::Deflate
-    }
-
-    /// Decompresses the next chunk. It is empty if more input is needed or the deflate stream has ended.
-    fn inflate(&mut self, input: &mut &[u8]) -> Result<core::ops::Range<usize>, GzipError> {
-        if self.window.is_empty() {
-            self.window = vec![0; WINDOW].into_boxed_slice();
-        }
-        let inflate = self.inflate.get_or_insert_default();
-        let flags = TINFL_FLAG_HAS_MORE_INPUT | TINFL_FLAG_IGNORE_ADLER32;
-        let (status, read, written) = decompress(inflate, input, &mut self.window, self.at, flags);
-        *input = input.get(read..).unwrap_or(&[]);
-        let piece = self.at..self.at + written;
-        self.content_sum.update(&self.window[piece.clone()]);
-        self.length = self.length.wrapping_add(written as u32);
-        self.at = piece.end % WINDOW;
-        // Any other status is a failure, including variants that miniz_oxide's features add.
-        if status == TINFLStatus::Done {
-            self.part = Part::Trailer(0);
-        } else if status != TINFLStatus::NeedsMoreInput && status != TINFLStatus::HasMoreOutput {
-            return Err(GzipError::Deflate);
-        }
-        Ok(piece)
+/// Names the damage for the error's message. zlib has one code for all damage, and tells the kinds apart only in text.
+fn damage(member: &Inflate, wrong_magic: GzipError) -> GzipError {
+    match member.error_message() {
+        Some("incorrect header check") => wrong_magic,
+        Some("unknown compression method" | "unknown header flags set") => GzipError::Unsupported,
+        Some("header crc mismatch") => GzipError::HeaderChecksum,
+        Some("incorrect data check") => GzipError::Checksum,
+        Some("incorrect length check") => GzipError::Length,
+        _ => GzipError::Deflate,
     }
 }
 
@@ -300,18 +162,28 @@ impl Default for Gunzip {
 
 impl fmt::Debug for Gunzip {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Gunzip").field("part", &self.part).finish_non_exhaustive()
+        f.debug_struct("Gunzip")
+            .field("is_complete", &self.is_complete())
+            .field("failure", &self.failure)
+            .finish_non_exhaustive()
     }
 }
 
 #[cfg(test)]
 pub(crate) mod tests {
     use super::*;
+    use crate::wire::Crc32;
     use alloc::vec::Vec;
     use miniz_oxide::deflate::core::{CompressorOxide, create_comp_flags_from_zip_params};
     use miniz_oxide::deflate::stream::deflate;
     use miniz_oxide::{DataFormat, MZFlush};
     use proptest::prelude::*;
+
+    // The flags of a header.
+    const HEADER_SUM: u8 = 1 << 1;
+    const EXTRA: u8 = 1 << 2;
+    const NAME: u8 = 1 << 3;
+    const COMMENT: u8 = 1 << 4;
 
     /// Builds a member with the header parts that `flags` announce. Also returns where each flushed piece ends.
     pub(crate) fn member(flags: u8, pieces: &[&[u8]]) -> (Vec<u8>, Vec<usize>) {
@@ -463,7 +335,7 @@ pub(crate) mod tests {
         let mut input = &gzip[..];
         let mut total = 0;
         while let Some(piece) = decoder.pull(&mut input).unwrap() {
-            assert!(!piece.is_empty() && piece.len() <= WINDOW);
+            assert!(!piece.is_empty() && piece.len() <= MAX_CHUNK);
             total += piece.len();
         }
         assert_eq!((total, decoder.is_complete()), (zeros.len(), true));

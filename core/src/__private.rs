@@ -59,7 +59,7 @@ pub mod acked {
 /// The objects that a saved state keeps for consumers that have not finished with their changes.
 pub mod saved {
     pub use crate::store::checkpoint::history::history;
-    pub use crate::store::checkpoint::unfinished::{ChangeKind, ConsumerId, ForSaving, Unfinished};
+    pub use crate::store::checkpoint::unfinished::{ChangeKind, ConsumerId, EarlierObjects, Unfinished};
 
     use crate::event::Notification;
     use crate::listener::Ring;
@@ -68,7 +68,7 @@ pub mod saved {
     use alloc::vec::Vec;
 
     /// Adds those of the `earlier` objects to a state that it does not have already.
-    pub fn with_earlier<T>(saved: Saved<T>, earlier: ForSaving<Obj<T>>) -> Saved<T> {
+    pub fn with_earlier<T>(saved: Saved<T>, earlier: EarlierObjects<Obj<T>>) -> Saved<T> {
         saved.with_earlier(earlier)
     }
 

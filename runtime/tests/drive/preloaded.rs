@@ -1,9 +1,11 @@
 //! Informers that are preloaded with the saved state of an earlier run.
 
 use super::*;
+use informer_core::controller::labels_match;
 use informer_core::store::checkpoint::Saved;
 use informer_core::{Object, Version};
 use informer_runtime::__private::{AfterSave, SaveWait, Wait, enqueuing_handler};
+use informer_runtime::controller::{ControllerBuilder, Work};
 use informer_runtime::handler::Step;
 use informer_runtime::workqueue::WorkQueue;
 
@@ -264,7 +266,7 @@ fn finished_deletion_is_not_saved_for_an_ended_consumer_once_a_new_object_has_th
     temporary.remove();
     driver.watch("DELETED", "a", 6, "");
     driver.watch("DELETED", "b", 7, "");
-    driver.event("ADDED", &recreated("a", 8));
+    driver.event("ADDED", &incarnation("a", "new", "8"));
     while handler.step() == Step::Delivered {}
 
     assert_eq!(format!("{:?}", informer.saved().unwrap().objects()), "[web/b@5, web/a@8]");
@@ -280,7 +282,7 @@ fn delayed_key_keeps_its_deletion_only_while_it_has_no_object() {
     driver.list(&["a", "b"]);
     driver.watch("DELETED", "a", 6, "");
     driver.watch("DELETED", "b", 7, "");
-    driver.event("ADDED", &recreated("a", 8));
+    driver.event("ADDED", &incarnation("a", "new", "8"));
     while handler.step() == Step::Delivered {}
     while let Some(key) = queue.try_get() {
         queue.add_after(Key::clone(&key), Duration::from_secs(3600));
@@ -290,7 +292,38 @@ fn delayed_key_keeps_its_deletion_only_while_it_has_no_object() {
     assert_eq!(format!("{:?}", informer.saved().unwrap().objects()), "[web/b@5, web/a@8]");
 }
 
-/// An object with a uid that `object` does not use.
-fn recreated(name: &str, version: u32) -> String {
-    format!(r#"{{"metadata":{{"namespace":"web","name":"{name}","uid":"new","resourceVersion":"{version}"}}}}"#)
+#[test]
+fn late_consumer_receives_the_deletions_since_the_sync_unless_their_name_is_in_use_again() {
+    let factory = factory();
+    let objects = [object("a", "5", ""), object("b", "5", "")];
+    let informer = factory.informer(spec().preloaded(saved(&objects, "5"))).unwrap();
+    let (_early, mut handler) = informer.handler(HandlerOptions::default(), |_: &_| ());
+    let mut driver = TestDriver::take(&factory);
+    driver.list(&["a", "b"]);
+    driver.watch("DELETED", "a", 6, "");
+    driver.watch("DELETED", "b", 7, "");
+    driver.event("ADDED", &incarnation("a", "new", "8"));
+    while handler.step() == Step::Delivered {}
+
+    let (_late, mut deliveries) = informer.channel(HandlerOptions::default());
+    driver.process(IoEvent::Tick);
+    let expected = ["added web/b@5", "deleted web/b@5 (final state unknown)", "added web/a@8", "synced"];
+    assert_eq!(drain_events(&mut deliveries), expected);
+}
+
+#[test]
+fn late_controller_reconciles_a_saved_object_that_has_stopped_matching_its_predicate() {
+    let factory = factory();
+    let informer = factory.informer(spec().preloaded(saved(&[object("a", "3", "x")], "3"))).unwrap();
+    let mut driver = TestDriver::take(&factory);
+    driver.process(IoEvent::Start);
+    driver.respond_to_list("5", &[object("a", "4", "y"), object("b", "5", "y")]);
+
+    let builder = ControllerBuilder::new(informer.clone()).when(labels_match("l=x".parse().unwrap()));
+    let (controller, mut sources) = builder.build(&factory);
+    driver.process(IoEvent::Tick);
+    while sources[0].step() == Step::Delivered {}
+    let Work::Run(run) = controller.next() else { panic!("nothing is reconciled") };
+    assert_eq!(*run.key(), key("a"));
+    assert!(matches!(controller.next(), Work::Wait(..)));
 }

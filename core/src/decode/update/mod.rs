@@ -164,6 +164,10 @@ impl<'a> Update<'a> {
             let was_read = read.get(name).is_some();
             match body.as_deref_mut() {
                 _ if self.is_kept_by_server(path) => {}
+                // The type writes a field whose value it does not read.
+                Some(body) if self.has_version && is_null(read.get(name)) && is_null(body.get(name)) => {
+                    body.insert(name.clone(), value.clone());
+                }
                 Some(body) if body.contains_key(name) => self.compare(path, value, &read[name], body.get_mut(name))?,
                 Some(_) if was_read || self.is_alias(path, value, stored, read) => {}
                 Some(body) if self.has_version => _ = body.insert(name.clone(), value.clone()),
@@ -252,6 +256,11 @@ impl<'a> Update<'a> {
         *place = if value.is_object() || value.is_array() { json!(true) } else { json!([[]]) };
         (self.round_trip)(&object).is_err()
     }
+}
+
+/// True for a member that is present and `null`.
+fn is_null(member: Option<&Value>) -> bool {
+    member.is_some_and(Value::is_null)
 }
 
 /// What the program has done with an item of a list.

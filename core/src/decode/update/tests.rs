@@ -154,3 +154,15 @@ fn stored_object_that_does_not_fit_the_type_is_refused_unless_the_body_is_stale(
     stored["metadata"]["resourceVersion"] = "8".into();
     assert_eq!(complete::<Item>(&body, &stored), Ok(body));
 }
+
+#[test]
+fn field_that_the_type_writes_but_does_not_read_is_kept() {
+    #[derive(Deserialize, Serialize)]
+    struct Spec {
+        n: u32,
+        #[serde(skip_deserializing)]
+        unread: Option<u32>,
+    }
+    let sent = update(&json!({"n": 1, "unread": 7}), |spec: &mut Spec| spec.n = 2);
+    assert_eq!(sent, Ok(json!({"n": 2, "unread": 7})));
+}

@@ -7,7 +7,7 @@
 //! | A newer version | Nothing, because the initial state has the object |
 //! | A newer version, and the consumer has a filter | `Added` and `Updated`, in case the object has stopped matching |
 
-use super::unfinished::ForSaving;
+use super::unfinished::EarlierObjects;
 use crate::event::{Cause, Notification};
 use crate::object::{Obj, same_incarnation};
 use crate::store::Store;
@@ -15,7 +15,10 @@ use alloc::vec::Vec;
 use core::cmp::Ordering;
 
 /// Returns the notifications that take a consumer from the `earlier` objects to the contents of `store`.
-pub fn history<T>(mut earlier: Vec<Obj<T>>, store: &Store<T>, is_filtered: bool) -> Vec<Notification<T>> {
+pub fn history<T>(earlier: EarlierObjects<Obj<T>>, store: &Store<T>, is_filtered: bool) -> Vec<Notification<T>> {
+    let EarlierObjects { needed: mut earlier, finished_by_another } = earlier;
+    let keeps_its_name = |object: &Obj<T>| store.get(object.key().as_str()).is_none_or(|it| is_same_object(object, it));
+    earlier.extend(finished_by_another.into_iter().filter(keeps_its_name));
     sort(&mut earlier);
     let mut history = Vec::new();
     for objects in earlier.chunk_by(|a, b| a.key() == b.key()) {
@@ -51,7 +54,7 @@ fn push_versions<T>(versions: &[&Obj<T>], history: &mut Vec<Notification<T>>) {
 
 /// Returns the `earlier` objects to save, in order and without duplicates. It omits those that `cached` has in the same or
 /// an older version.
-pub(super) fn missing_from<T>(earlier: ForSaving<Obj<T>>, cached: &[Obj<T>]) -> Vec<Obj<T>> {
+pub(super) fn missing_from<T>(earlier: EarlierObjects<Obj<T>>, cached: &[Obj<T>]) -> Vec<Obj<T>> {
     let mut objects = retain_against(earlier.finished_by_another, cached, is_same_object);
     objects.extend(earlier.needed);
     retain_against(objects, cached, |object, cached| !is_same_object(object, cached) || is_replaced_by(object, cached))
@@ -113,7 +116,10 @@ mod tests {
     fn replay(earlier: &[Obj<()>], cached: &[Obj<()>], is_filtered: bool) -> Vec<String> {
         let mut store = Store::new(1);
         store.preload(cached.iter().cloned(), Version::new("99"));
-        history(earlier.to_vec(), &store, is_filtered).iter().map(ToString::to_string).collect()
+        history(EarlierObjects { needed: earlier.to_vec(), finished_by_another: Vec::new() }, &store, is_filtered)
+            .iter()
+            .map(ToString::to_string)
+            .collect()
     }
 
     #[test]
@@ -142,9 +148,9 @@ mod tests {
         let cached = [object("a", "a1", 5), object("b", "b2", 7)];
         let earlier = [("c", "c1", 1), ("a", "a1", 4), ("a", "a1", 5), ("a", "a1", 6), ("b", "b1", 2), ("c", "c1", 1)];
         let earlier = earlier.map(|(name, uid, version)| object(name, uid, version)).to_vec();
-        let needed = ForSaving { needed: earlier.clone(), finished_by_another: Vec::new() };
+        let needed = EarlierObjects { needed: earlier.clone(), finished_by_another: Vec::new() };
         assert_eq!(format!("{:?}", missing_from(needed, &cached)), "[ns/a@4, ns/b@2, ns/c@1]");
-        let finished = ForSaving { needed: Vec::new(), finished_by_another: earlier };
+        let finished = EarlierObjects { needed: Vec::new(), finished_by_another: earlier };
         assert_eq!(format!("{:?}", missing_from(finished, &cached)), "[ns/a@4, ns/c@1]");
     }
 }

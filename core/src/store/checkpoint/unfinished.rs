@@ -13,7 +13,7 @@
 //! For a consumer with a filter, an update can mean a deletion. So it keeps the object that an update replaces too.
 //!
 //! The next run cannot tell its consumers apart, so all of them receive a kept deletion. One that has finished with it may
-//! have gone on to a new object of that name, whose data a repeated cleanup would delete. [`ForSaving`] marks those objects.
+//! have gone on to a new object of that name, whose data a repeated cleanup would delete. [`EarlierObjects`] marks those objects.
 
 use crate::object::{Key, KeyRef};
 use alloc::collections::VecDeque;
@@ -52,8 +52,8 @@ pub struct Unfinished<O> {
     ended: Absent<O>,
     /// What the consumers that are not added yet will start with.
     not_added: Absent<O>,
-    has_had_consumer: bool,
-    has_listed: bool,
+    /// The position of the first list.
+    first_list: Option<u64>,
     /// The position of the current commit.
     position: u64,
     /// The last position up to which any one consumer has finished with every commit.
@@ -62,12 +62,26 @@ pub struct Unfinished<O> {
     released: Vec<O>,
 }
 
-/// The objects that a saved state needs beside the cached ones. Some can occur twice.
-pub struct ForSaving<O> {
-    /// These are always saved.
+/// The objects that a saved state or a new consumer needs beside the cached ones. Some can occur twice.
+pub struct EarlierObjects<O> {
+    /// These are always passed on.
     pub needed: Vec<O>,
-    /// Another consumer has finished with their change. They are not saved if a new object has their name.
+    /// Another consumer has finished with their change. They are left out if a new object has their name.
     pub finished_by_another: Vec<O>,
+}
+
+impl<O: Clone> EarlierObjects<O> {
+    fn split<'a>(entries: impl Iterator<Item = &'a Entry<O>>, is_finished: impl Fn(u64) -> bool) -> Self
+    where
+        O: 'a,
+    {
+        let mut objects = EarlierObjects { needed: Vec::new(), finished_by_another: Vec::new() };
+        for entry in entries {
+            let list = if is_finished(entry.position) { &mut objects.finished_by_another } else { &mut objects.needed };
+            list.push(entry.object.clone());
+        }
+        objects
+    }
 }
 
 #[derive(Clone)]
@@ -154,8 +168,7 @@ impl<O: Clone> Unfinished<O> {
             panicked: VecDeque::new(),
             ended: Absent::new(seed),
             not_added: Absent::new(seed),
-            has_had_consumer: false,
-            has_listed: false,
+            first_list: None,
             position: PRELOADED,
             finished_until: 0,
             limit: MIN_LIMIT,
@@ -171,17 +184,11 @@ impl<O: Clone> Unfinished<O> {
 
     /// Starts a commit, and returns its position. `cached` is the most objects that the cache has before or after it.
     pub fn begin_commit(&mut self, is_list: bool, cached: usize) -> u64 {
-        // The first list shows what has changed since the saved state. To follow all later changes for a consumer that
-        // may never come would keep a second copy of the cache.
-        if self.has_listed && self.has_had_consumer {
-            self.not_added.restart(Interest::Nothing);
-        } else if self.has_listed {
-            self.not_added.interest = self.not_added.interest.min(Interest::Deletions);
-        }
-
-        self.has_listed |= is_list;
         self.limit = self.limit.max(cached);
         self.position += 1;
+        if is_list {
+            self.first_list.get_or_insert(self.position);
+        }
         self.position
     }
 
@@ -218,14 +225,14 @@ impl<O: Clone> Unfinished<O> {
 impl<O: Clone> Unfinished<O> {
     /// Adds a consumer, which has not finished with the changes since the saved state.
     pub fn add(&mut self, id: ConsumerId, is_filtered: bool) {
-        self.has_had_consumer = true;
         let entries = self.not_added.entries.clone();
         self.running.push(Consumer { id, is_filtered, entries, incomplete_until: None });
     }
 
-    /// The objects that are kept for a consumer.
-    pub fn objects_of(&self, id: ConsumerId) -> Vec<O> {
-        self.entries_of(id).map(|entry| entry.object.clone()).collect()
+    /// The objects that are kept for a consumer. It always needs the changes of the downtime, which the first list shows.
+    pub fn objects_of(&self, id: ConsumerId) -> EarlierObjects<O> {
+        let first_list = self.first_list.unwrap_or(u64::MAX);
+        EarlierObjects::split(self.entries_of(id), |position| first_list < position && position <= self.finished_until)
     }
 
     /// The keys of the objects that a consumer keeps from the commits up to `position`.
@@ -268,8 +275,20 @@ impl<O: Clone> Unfinished<O> {
     /// Records that a consumer will process nothing more.
     pub fn end(&mut self, id: ConsumerId) {
         let Some(index) = self.running.iter().position(|consumer| consumer.id == id) else { return };
-        let mut consumer = self.running.swap_remove(index);
-        self.ended.entries.append(&mut consumer.entries);
+        let consumer = self.running.swap_remove(index);
+
+        // The limit counts each change once, and drops the oldest.
+        let mut entries: Vec<_> = self.ended.entries.drain(..).chain(consumer.entries).collect();
+        entries.sort_by(|a, b| (a.position, a.key.as_str()).cmp(&(b.position, b.key.as_str())));
+        for entry in entries {
+            // Only a saved state can have several objects of one key at one position.
+            let is_same_change = |last: &Entry<O>| last.position == entry.position && last.key == entry.key;
+            if entry.position != PRELOADED && self.ended.entries.back().is_some_and(is_same_change) {
+                self.released.push(entry.object);
+            } else {
+                self.ended.entries.push_back(entry);
+            }
+        }
         self.ended.restart(self.ended.interest.max(Interest::of_consumer(consumer.is_filtered)));
     }
 }
@@ -277,14 +296,14 @@ impl<O: Clone> Unfinished<O> {
 /// Saving, and releasing objects.
 impl<O: Clone> Unfinished<O> {
     /// Returns the objects that a saved state needs beside the cache as it was at `position`.
-    pub fn save(&mut self, position: u64) -> ForSaving<O> {
+    pub fn save(&mut self, position: u64) -> EarlierObjects<O> {
         let mut entries: Vec<_> = self.ended.entries.iter().collect();
         for consumer in &self.running {
             entries.extend(&consumer.entries);
         }
 
         // A run that has not listed yet saves the state that it has started from.
-        if self.has_listed {
+        if self.first_list.is_some() {
             self.not_added.restart(Interest::Nothing);
             self.released.extend(core::mem::take(&mut self.not_added.entries).into_iter().map(|entry| entry.object));
         } else {
@@ -293,12 +312,9 @@ impl<O: Clone> Unfinished<O> {
 
         // An object of a later commit is either in that cache, or newer than it.
         entries.retain(|entry| entry.position <= position);
-        let (finished, needed): (Vec<_>, Vec<_>) =
-            entries.into_iter().partition(|entry| entry.position <= self.finished_until);
-        ForSaving {
-            needed: needed.into_iter().map(|entry| &entry.object).chain(&self.panicked).cloned().collect(),
-            finished_by_another: finished.into_iter().map(|entry| entry.object.clone()).collect(),
-        }
+        let mut objects = EarlierObjects::split(entries.into_iter(), |position| position <= self.finished_until);
+        objects.needed.extend(self.panicked.iter().cloned());
+        objects
     }
 
     /// Applies the limit to the objects of consumers that have panicked or ended. Returns true if that releases any.
@@ -397,15 +413,30 @@ mod tests {
         unfinished.preload([(Key::new("ns", "earlier"), 0)].into_iter());
         assert_eq!(unfinished.save(NOW).needed, [0], "nothing is listed yet");
         let listed = commit(&mut unfinished, Replaced, "a");
-        commit(&mut unfinished, Replaced, "b");
+        unfinished.add(ConsumerId(3), false);
+        let replaced = commit(&mut unfinished, Replaced, "b");
         let watched = commit(&mut unfinished, Deleted, "b");
+        unfinished.advance(ConsumerId(3), watched, &|_| false);
         unfinished.add(PLAIN, false);
-        assert_eq!(unfinished.objects_of(PLAIN), [0, listed, watched]);
+        let objects = unfinished.objects_of(PLAIN);
+        assert_eq!(objects.needed, [0, listed]);
+        assert_eq!(objects.finished_by_another, [replaced]);
 
         unfinished.advance(PLAIN, watched, &|_| false);
         assert!(unfinished.save(NOW).needed.is_empty());
         unfinished.add(FILTERED, true);
-        assert!(unfinished.objects_of(FILTERED).is_empty());
+        assert!(unfinished.objects_of(FILTERED).needed.is_empty());
+    }
+
+    #[test]
+    fn deletion_that_two_ended_consumers_lack_is_kept_once() {
+        let mut unfinished = Unfinished::new(1);
+        unfinished.add(PLAIN, false);
+        unfinished.add(FILTERED, true);
+        let deleted = ["a", "b"].map(|name| commit(&mut unfinished, Deleted, name));
+        unfinished.end(PLAIN);
+        unfinished.end(FILTERED);
+        assert_eq!(unfinished.save(NOW).needed, deleted);
     }
 
     #[test]

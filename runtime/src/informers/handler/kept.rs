@@ -15,7 +15,7 @@ use super::shared::HandlerShared;
 use crate::guard::Quiet;
 use crate::sync::atomic::Ordering;
 use crate::sync::{Arc, Mutex};
-use informer_core::__private::saved::{ChangeKind, ConsumerId, ForSaving, Unfinished};
+use informer_core::__private::saved::{ChangeKind, ConsumerId, EarlierObjects, Unfinished};
 use informer_core::listener::Notification;
 use informer_core::time::{Duration, Time};
 use informer_core::{Key, Obj};
@@ -50,7 +50,7 @@ struct Consumer {
 
 /// What a saved state needs beside the cached objects.
 pub(crate) struct Earlier<T> {
-    pub(crate) objects: ForSaving<Obj<T>>,
+    pub(crate) objects: EarlierObjects<Obj<T>>,
     /// The name of a handler for which the limit has released an object. It is returned at most once.
     pub(crate) incomplete_for: Option<String>,
 }
@@ -90,9 +90,9 @@ impl KeptObjects {
     }
 
     /// The objects that are kept for one handler.
-    pub(crate) fn of_handler<T: 'static>(&self, handler: &HandlerShared) -> Vec<Obj<T>> {
+    pub(crate) fn of_handler<T: 'static>(&self, handler: &HandlerShared) -> EarlierObjects<Obj<T>> {
         let objects = self.0.lock().unfinished.objects_of(id_of(handler));
-        objects.iter().map(restore).collect()
+        restore_all(&objects)
     }
 
     /// Returns the objects to add to a state that has no commit after `position`.
@@ -104,11 +104,7 @@ impl KeptObjects {
         let released = state.unfinished.take_released();
         drop(state);
         drop(released);
-        let objects = ForSaving {
-            needed: objects.needed.iter().map(restore).collect(),
-            finished_by_another: objects.finished_by_another.iter().map(restore).collect(),
-        };
-        Earlier { objects, incomplete_for }
+        Earlier { objects: restore_all(&objects), incomplete_for }
     }
 }
 
@@ -231,6 +227,13 @@ fn classify<T>(change: &Notification<T>) -> Option<(ChangeKind, &Obj<T>)> {
 
 fn erase<T: Send + Sync + 'static>(object: &Obj<T>) -> AnyObject {
     Arc::new(Quiet::new(object.clone()))
+}
+
+fn restore_all<T: 'static>(objects: &EarlierObjects<AnyObject>) -> EarlierObjects<Obj<T>> {
+    EarlierObjects {
+        needed: objects.needed.iter().map(restore).collect(),
+        finished_by_another: objects.finished_by_another.iter().map(restore).collect(),
+    }
 }
 
 fn restore<T: 'static>(object: &AnyObject) -> Obj<T> {

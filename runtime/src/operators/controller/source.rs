@@ -48,6 +48,7 @@ pub(super) fn primary<T: Object>(
     let mut options = options(informer, &context);
     let store = Arc::clone(&informer.0.store);
     options.own_queue = Some(context.own_queue(Box::new(move |key| store.has_object(key))));
+    options.is_filtered = !predicates.is_empty();
 
     // The initial state has no notifications for the objects that do not decode.
     if reconcile_undecodable {

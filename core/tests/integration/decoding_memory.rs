@@ -19,6 +19,9 @@ const MIB: usize = 1 << 20;
 /// The size of one socket read.
 const READ: usize = 64 << 10;
 
+/// More than a frame may have, and less than the padding that fails a body.
+const PADDING: usize = 24 * MIB;
+
 /// The most memory that one value may use: its limit plus one read.
 fn bound(limits: Limits) -> u64 {
     (limits.frame_bytes + READ) as u64
@@ -108,7 +111,7 @@ fn heavy_whitespace_and_ignored_members_use_no_memory() {
         let chunk = vec![filling; READ];
         let counted = measure(|| {
             decoder.feed(opening.as_bytes(), &mut batch).unwrap();
-            for _ in 0..40 * MIB / READ {
+            for _ in 0..PADDING / READ {
                 decoder.feed(&chunk, &mut batch).unwrap();
             }
             decoder.feed(end.as_bytes(), &mut batch).unwrap();
@@ -126,7 +129,7 @@ fn heavy_whitespace_and_ignored_members_use_no_memory() {
     let mut batch = RawBatch::new();
     let chunk = vec![b'\n'; READ];
     let counted = measure(|| {
-        for _ in 0..40 * MIB / READ {
+        for _ in 0..PADDING / READ {
             assert_eq!(decoder.feed(&chunk, &mut batch), Ok(Progress::All));
         }
     });
@@ -147,7 +150,7 @@ fn gzip(content: &[u8]) -> Vec<u8> {
 
 #[test]
 fn gzip_bomb_is_decompressed_incrementally() {
-    let bomb = gzip(&vec![b' '; 40 * MIB]);
+    let bomb = gzip(&vec![b' '; PADDING]);
     assert!(bomb.len() < READ, "the body fits in one read");
     let mut decoder = ListDecoder::new(Limits::default());
     let mut batch = RawBatch::new();

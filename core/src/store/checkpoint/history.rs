@@ -13,10 +13,11 @@ use crate::object::{Obj, same_incarnation};
 use crate::store::Store;
 use alloc::vec::Vec;
 use core::cmp::Ordering;
+use core::ops::Range;
 
 /// Returns the notifications that take a consumer from the `earlier` objects to the contents of `store`.
 pub fn history<T>(earlier: EarlierObjects<Obj<T>>, store: &Store<T>, is_filtered: bool) -> Vec<Notification<T>> {
-    let EarlierObjects { needed: mut earlier, finished_by_another } = earlier;
+    let EarlierObjects { needed: mut earlier, finished_by_another } = keep_versions_together(earlier);
     let keeps_its_name = |object: &Obj<T>| store.get(object.key().as_str()).is_none_or(|it| is_same_object(object, it));
     earlier.extend(finished_by_another.into_iter().filter(keeps_its_name));
     sort(&mut earlier);
@@ -55,9 +56,28 @@ fn push_versions<T>(versions: &[&Obj<T>], history: &mut Vec<Notification<T>>) {
 /// Returns the `earlier` objects to save, in order and without duplicates. It omits those that `cached` has in the same or
 /// an older version.
 pub(super) fn missing_from<T>(earlier: EarlierObjects<Obj<T>>, cached: &[Obj<T>]) -> Vec<Obj<T>> {
+    let earlier = keep_versions_together(earlier);
     let mut objects = retain_against(earlier.finished_by_another, cached, is_same_object);
     objects.extend(earlier.needed);
     retain_against(objects, cached, |object, cached| !is_same_object(object, cached) || is_replaced_by(object, cached))
+}
+
+/// Marks every version of a needed object as needed. Its deletion is replayed anyway, and a filter may pass just one version.
+fn keep_versions_together<T>(earlier: EarlierObjects<Obj<T>>) -> EarlierObjects<Obj<T>> {
+    let mut needed = earlier.needed;
+    sort(&mut needed);
+    let (versions, finished_by_another): (Vec<_>, Vec<_>) = earlier
+        .finished_by_another
+        .into_iter()
+        .partition(|object| needed[of_same_key(&needed, object)].iter().any(|needed| is_same_object(needed, object)));
+    needed.extend(versions);
+    EarlierObjects { needed, finished_by_another }
+}
+
+/// The indexes of the `sorted` objects that have the key of `object`.
+fn of_same_key<T>(sorted: &[Obj<T>], object: &Obj<T>) -> Range<usize> {
+    let first = sorted.partition_point(|other| other.key().as_str() < object.key().as_str());
+    first..first + sorted[first..].iter().take_while(|other| other.key() == object.key()).count()
 }
 
 /// Sorts `earlier`, and keeps each object whose key is not cached, or that passes `keep` with the cached object.
@@ -68,10 +88,8 @@ fn retain_against<T>(mut earlier: Vec<Obj<T>>, cached: &[Obj<T>], keep: fn(&Obj<
     sort(&mut earlier);
     let mut is_kept = alloc::vec![true; earlier.len()];
     for cached in cached {
-        let first = earlier.partition_point(|object| object.key().as_str() < cached.key().as_str());
-        let of_key = earlier[first..].iter().take_while(|object| object.key() == cached.key());
-        for (offset, object) in of_key.enumerate() {
-            is_kept[first + offset] = keep(object, cached);
+        for index in of_same_key(&earlier, cached) {
+            is_kept[index] = keep(&earlier[index], cached);
         }
     }
     earlier.into_iter().zip(is_kept).filter_map(|(object, is_kept)| is_kept.then_some(object)).collect()
@@ -152,5 +170,8 @@ mod tests {
         assert_eq!(format!("{:?}", missing_from(needed, &cached)), "[ns/a@4, ns/b@2, ns/c@1]");
         let finished = EarlierObjects { needed: Vec::new(), finished_by_another: earlier };
         assert_eq!(format!("{:?}", missing_from(finished, &cached)), "[ns/a@4, ns/c@1]");
+        let [older, newer] = [2, 3].map(|version| Vec::from([object("b", "b1", version)]));
+        let partly = EarlierObjects { needed: newer, finished_by_another: older };
+        assert_eq!(format!("{:?}", missing_from(partly, &cached)), "[ns/b@2, ns/b@3]");
     }
 }

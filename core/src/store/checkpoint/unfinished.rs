@@ -42,7 +42,7 @@ pub enum ChangeKind {
     Deleted,
 }
 
-/// The objects that an informer keeps for its consumers; see the [module](self). `O` is a handle to an object.
+/// The objects that an informer keeps for its consumers. `O` is a handle to an object.
 ///
 /// No method drops an object. Released ones wait in [`take_released`](Self::take_released), so that the caller can drop
 /// them outside its lock.

@@ -5,6 +5,7 @@
 use super::channel::NOTHING_BORROWED;
 use super::{Channel, Deliveries, HandlerOptions, Lent, Next, Pushed, Registration};
 use crate::cache::store::SharedStore;
+use crate::handler::CommitInfo;
 use crate::schedules::{assert_finds_bug, check_sampled};
 use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::sync::{Arc, Signal};

@@ -38,7 +38,7 @@ const NOT_WAITING: &str = "without-wait";
 #[test]
 #[ignore = "needs a real API server"]
 fn two_servers_with_a_lagging_watch_cache_cause_no_rollback_or_duplicate() {
-    let servers = Servers::start();
+    let servers = Servers::start("failover");
     let mut scene = Scene::new(&servers, WAITING);
 
     println!("a failover to a replica whose children are behind");
@@ -96,7 +96,7 @@ fn two_servers_with_a_lagging_watch_cache_cause_no_rollback_or_duplicate() {
 #[test]
 #[ignore = "needs a real API server"]
 fn first_list_in_pages_from_a_lagging_server_has_every_earlier_write() {
-    let servers = Servers::start();
+    let servers = Servers::start("first-list");
     let path = format!("/api/v1/namespaces/{WAITING}/configmaps");
     // The watch cache must be ready before it can lag.
     servers.lagging.admin().must("GET", &format!("{path}?resourceVersion=0"), "");
@@ -132,15 +132,16 @@ struct Servers {
 }
 
 impl Servers {
-    fn start() -> Self {
-        let current = Cluster::start("current", &[JSON_STORAGE]);
+    /// Each test needs its own `name`, because it selects the folder of the data.
+    fn start(name: &str) -> Self {
+        let current = Cluster::start(&format!("{name}-current"), &[JSON_STORAGE]);
         for namespace in [WAITING, NOT_WAITING] {
             let mut config = current.config("admin");
             config.namespace = namespace.into();
             example_operator::cluster::Cluster::connect(config).unwrap().install().unwrap();
         }
         let etcd = LateEtcd::to(current.etcd().0.server.authority().to_string());
-        let lagging = Cluster::join("lagging", &current, etcd.port());
+        let lagging = Cluster::join(&format!("{name}-lagging"), &current, etcd.port());
         Servers { balancer: Relay::to(current.address()), lagging, etcd, current }
     }
 

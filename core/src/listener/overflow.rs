@@ -6,17 +6,6 @@
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub enum Overflow {
-    /// Delivers every notification in order, from a buffer that grows and shrinks with the backlog. This is the
-    /// default, with a limit of 10,000.
-    ///
-    /// The limit protects the process from a handler that is stuck. Past it, further notifications are coalesced per
-    /// key, and their deletions are delivered first. The adapters then log an error, and report the informer as
-    /// unhealthy until the handler has caught up.
-    Grow {
-        /// The number of notifications buffered before coalescing starts. The cache's number of objects takes its
-        /// place if that is more, so that a relist fits.
-        limit: usize,
-    },
     /// Buffers up to `limit` notifications, then coalesces them per key. The handler skips to each key's newest state.
     /// It can miss an object that is created and deleted meanwhile, and receive different keys out of order.
     Coalesce {
@@ -39,6 +28,17 @@ pub enum Overflow {
     /// resource version expires within minutes.
     Pause {
         /// The maximum number of buffered notifications.
+        limit: usize,
+    },
+    /// Delivers every notification in order, from a buffer that grows and shrinks with the backlog. This is the
+    /// default, with a limit of 10,000.
+    ///
+    /// The limit protects the process from a handler that is stuck. Past it, further notifications are coalesced per
+    /// key, and their deletions are delivered first. The adapters then log an error, and report the informer as
+    /// unhealthy until the handler has caught up.
+    Grow {
+        /// The number of notifications buffered before coalescing starts. The cache's number of objects takes its
+        /// place if that is more, so that a relist fits.
         limit: usize,
     },
 }

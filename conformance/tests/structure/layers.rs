@@ -4,7 +4,7 @@ use crate::source::{self, is_test, read};
 use std::fs;
 use std::path::{Path, PathBuf};
 
-const CORE: &str = "time rng escape redact object guard event selector queue wire store decode reflector fifo listener lister informer \
+const CORE: &str = "time rng fnv escape redact object guard event selector queue wire store decode reflector fifo listener lister informer \
     operator controller reconcile credentials leader sharding __private compat";
 const RUNTIME: &str = "error sync clock guard observe config transport api cache handler informer events factory workqueue \
     reconcile controller testing metrics leader sharding manager program executor __private wrappers exports prelude compat";

@@ -248,7 +248,8 @@ fn aliased_skipped_and_doubly_spelled_fields_are_accepted() {
     projection!(Healthy of Pod, without metadata);
 
     let cluster = Cluster::simulated().unwrap();
-    cluster.apply("{apiVersion: v1, kind: Pod, metadata: {name: a}, spec: {nodeName: node, hostname: host}}").unwrap();
+    let spec = "{nodeName: node, hostname: host, containers: [{name: app, image: app}]}";
+    cluster.apply(&format!("{{apiVersion: v1, kind: Pod, metadata: {{name: a}}, spec: {spec}}}")).unwrap();
     let factory: Factory = cluster.factory().unwrap();
     let pods = factory.informer::<Healthy>().lister();
     cluster.wait_idle(&factory).unwrap();

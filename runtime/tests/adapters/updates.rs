@@ -150,3 +150,28 @@ fn update_is_not_sent_if_the_object_cannot_be_read() {
         }
     });
 }
+
+#[test]
+fn update_accepts_a_required_field_that_the_server_omits_at_zero() {
+    #[derive(Deserialize, Serialize)]
+    struct Schedulable {
+        metadata: Metadata,
+        spec: NodeSpec,
+    }
+    #[derive(Deserialize, Serialize)]
+    struct NodeSpec {
+        unschedulable: bool,
+    }
+
+    on_single_thread(|| {
+        let served = serve();
+        let nodes = client(&served).api_of::<DynamicObject>("nodes".parse().unwrap());
+        let node = json!({"metadata": {"name": "a"}, "spec": {"providerID": "cloud"}});
+        let created = json!(block_on(nodes.create("", &node)).unwrap());
+
+        let metadata = serde_json::from_str(&created["metadata"].to_string()).unwrap();
+        let cordoned = Schedulable { metadata, spec: NodeSpec { unschedulable: true } };
+        let updated = json!(block_on(nodes.update(&Key::new("", "a"), &cordoned)).unwrap());
+        assert_eq!(updated["spec"], json!({"providerID": "cloud", "unschedulable": true}));
+    });
+}

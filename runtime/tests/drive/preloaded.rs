@@ -327,3 +327,11 @@ fn late_controller_reconciles_a_saved_object_that_has_stopped_matching_its_predi
     assert_eq!(*run.key(), key("a"));
     assert!(matches!(controller.next(), Work::Wait(..)));
 }
+
+#[test]
+fn request_with_a_schema_does_not_share_an_informer_that_cannot_save() {
+    let factory = factory();
+    factory.informer(spec()).unwrap();
+    let result = factory.informer(spec().schema(std::any::type_name::<DynamicObject>()));
+    assert!(matches!(result, Err(Error::Conflict(..))));
+}

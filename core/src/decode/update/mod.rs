@@ -162,17 +162,22 @@ impl<'a> Update<'a> {
         for (name, value) in stored {
             path.push(Step::Member(name));
             let was_read = read.get(name).is_some();
+            // The type writes this field, but has not read its value.
+            let is_read_as_null = is_null(read.get(name));
             match body.as_deref_mut() {
                 _ if self.is_kept_by_server(path) => {}
-                // The type writes a field whose value it does not read.
-                Some(body) if self.has_version && is_null(read.get(name)) && is_null(body.get(name)) => {
-                    body.insert(name.clone(), value.clone());
+                Some(body) if is_read_as_null && is_null(body.get(name)) => {
+                    if self.has_version {
+                        body.insert(name.clone(), value.clone());
+                    } else {
+                        self.require_known(path, value, Erasure::WithoutVersion)?;
+                    }
                 }
                 Some(body) if body.contains_key(name) => self.compare(path, value, &read[name], body.get_mut(name))?,
                 Some(_) if was_read || self.is_alias(path, value, stored, read) => {}
                 Some(body) if self.has_version => _ = body.insert(name.clone(), value.clone()),
                 Some(_) => self.require_known(path, value, Erasure::WithoutVersion)?,
-                None if was_read => self.compare(path, value, &read[name], None)?,
+                None if was_read && !is_read_as_null => self.compare(path, value, &read[name], None)?,
                 None => self.require_known(path, value, Erasure::InChangedItem)?,
             }
             path.pop();

@@ -165,4 +165,9 @@ fn field_that_the_type_writes_but_does_not_read_is_kept() {
     }
     let sent = update(&json!({"n": 1, "unread": 7}), |spec: &mut Spec| spec.n = 2);
     assert_eq!(sent, Ok(json!({"n": 2, "unread": 7})));
+
+    let stored = json!({"n": 1, "unread": 7});
+    assert_eq!(update(&json!([stored]), |items: &mut Vec<Spec>| items[0].n = 2), refused("spec[0].unread"));
+    let body = json!({"metadata": {}, "spec": {"n": 2, "unread": null}});
+    assert_eq!(complete::<Spec>(&body, &object(stored)), Err(Erasure::WithoutVersion("spec.unread".into())));
 }

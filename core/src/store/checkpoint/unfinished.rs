@@ -56,8 +56,6 @@ pub struct Unfinished<O> {
     first_list: Option<u64>,
     /// The position of the current commit.
     position: u64,
-    /// The last position up to which any one consumer has finished with every commit.
-    finished_until: u64,
     limit: usize,
     released: Vec<O>,
 }
@@ -71,13 +69,13 @@ pub struct EarlierObjects<O> {
 }
 
 impl<O: Clone> EarlierObjects<O> {
-    fn split<'a>(entries: impl Iterator<Item = &'a Entry<O>>, is_finished: impl Fn(u64) -> bool) -> Self
+    fn split<'a>(entries: impl Iterator<Item = &'a Entry<O>>, is_finished: impl Fn(&Entry<O>) -> bool) -> Self
     where
         O: 'a,
     {
         let mut objects = EarlierObjects { needed: Vec::new(), finished_by_another: Vec::new() };
         for entry in entries {
-            let list = if is_finished(entry.position) { &mut objects.finished_by_another } else { &mut objects.needed };
+            let list = if is_finished(entry) { &mut objects.finished_by_another } else { &mut objects.needed };
             list.push(entry.object.clone());
         }
         objects
@@ -90,6 +88,14 @@ struct Entry<O> {
     position: u64,
     key: Key,
     object: O,
+    /// Another consumer is past that commit, and has no unfinished change of the key.
+    is_finished_by_another: bool,
+}
+
+impl<O> Entry<O> {
+    fn new(position: u64, key: Key, object: O) -> Self {
+        Entry { position, key, object, is_finished_by_another: false }
+    }
 }
 
 struct Consumer<O> {
@@ -170,7 +176,6 @@ impl<O: Clone> Unfinished<O> {
             not_added: Absent::new(seed),
             first_list: None,
             position: PRELOADED,
-            finished_until: 0,
             limit: MIN_LIMIT,
             released: Vec::new(),
         }
@@ -178,7 +183,7 @@ impl<O: Clone> Unfinished<O> {
 
     /// Starts from a saved state that has these `earlier` objects. Call it before any other method.
     pub fn preload(&mut self, earlier: impl Iterator<Item = (Key, O)>) {
-        self.not_added.entries.extend(earlier.map(|(key, object)| Entry { position: PRELOADED, key, object }));
+        self.not_added.entries.extend(earlier.map(|(key, object)| Entry::new(PRELOADED, key, object)));
         self.not_added.restart(Interest::DeletionsAndUpdates);
     }
 
@@ -200,7 +205,7 @@ impl<O: Clone> Unfinished<O> {
     /// Records one change of the current commit. `previous` returns the object that it has deleted or replaced.
     pub fn record(&mut self, kind: ChangeKind, key: KeyRef<'_>, previous: &dyn Fn() -> O) {
         let position = self.position;
-        let entry = || Entry { position, key: key.to_key(), object: previous() };
+        let entry = || Entry::new(position, key.to_key(), previous());
         for consumer in &mut self.running {
             if Interest::of_consumer(consumer.is_filtered).includes(kind) {
                 consumer.entries.push_back(entry());
@@ -232,7 +237,7 @@ impl<O: Clone> Unfinished<O> {
     /// The objects that are kept for a consumer. It always needs the changes of the downtime, which the first list shows.
     pub fn objects_of(&self, id: ConsumerId) -> EarlierObjects<O> {
         let first_list = self.first_list.unwrap_or(u64::MAX);
-        EarlierObjects::split(self.entries_of(id), |position| first_list < position && position <= self.finished_until)
+        EarlierObjects::split(self.entries_of(id), |entry| entry.is_finished_by_another && first_list < entry.position)
     }
 
     /// The keys of the objects that a consumer keeps from the commits up to `position`.
@@ -256,14 +261,26 @@ impl<O: Clone> Unfinished<O> {
         }
         consumer.incomplete_until.take_if(|until| *until <= position && consumer.entries.is_empty());
 
-        let finished_until = consumer.entries.front().map_or(position, |first| position.min(first.position - 1));
-        self.finished_until = self.finished_until.max(finished_until);
-
         // A consumer that is stuck has seen the oldest objects, and few of the newest.
         while consumer.entries.len() > self.limit {
             let Some(newest) = consumer.entries.pop_back() else { break };
             consumer.incomplete_until = consumer.incomplete_until.max(Some(newest.position));
             self.released.push(newest.object);
+        }
+        self.mark_finished(id, position);
+    }
+
+    /// Marks the entries of all others that this consumer has finished with, having processed the commits up to `position`.
+    fn mark_finished(&mut self, id: ConsumerId, position: u64) {
+        let mut unfinished = self.keys_until(id, position);
+        unfinished.sort_unstable_by(|a, b| a.as_str().cmp(b.as_str()));
+        let is_unfinished = |key: &Key| unfinished.binary_search_by(|other| other.as_str().cmp(key.as_str())).is_ok();
+
+        let others = self.running.iter_mut().filter(|other| other.id != id).flat_map(|other| &mut other.entries);
+        for entry in others.chain(&mut self.ended.entries).chain(&mut self.not_added.entries) {
+            if !entry.is_finished_by_another && entry.position <= position {
+                entry.is_finished_by_another = !is_unfinished(&entry.key);
+            }
         }
     }
 
@@ -312,7 +329,7 @@ impl<O: Clone> Unfinished<O> {
 
         // An object of a later commit is either in that cache, or newer than it.
         entries.retain(|entry| entry.position <= position);
-        let mut objects = EarlierObjects::split(entries.into_iter(), |position| position <= self.finished_until);
+        let mut objects = EarlierObjects::split(entries.into_iter(), |entry| entry.is_finished_by_another);
         objects.needed.extend(self.panicked.iter().cloned());
         objects
     }
@@ -374,9 +391,9 @@ mod tests {
         let mut unfinished = Unfinished::new(1);
         unfinished.add(PLAIN, false);
         unfinished.add(FILTERED, true);
-        let finished = commit(&mut unfinished, Deleted, "a");
         let queued = commit(&mut unfinished, Deleted, "b");
-        unfinished.advance(PLAIN, queued, &|key| key.name() == "b");
+        let finished = commit(&mut unfinished, Deleted, "a");
+        unfinished.advance(PLAIN, finished, &|key| key.name() == "b");
         let saved = unfinished.save(NOW);
         assert_eq!(saved.finished_by_another, [finished]);
         assert_eq!(saved.needed, [queued, queued]);

@@ -8,7 +8,7 @@ if_changed 'sim/*' step "clippy, simulator without cel" cargo clippy -q --locked
 long builds step "simulator without cel" cargo test -q --locked -p informer-sim --test contract cel_rules
 step "clippy, blocking without features" cargo clippy -q -p informer-blocking -- -D warnings
 long builds step "clippy, adapters without kube or main" env K8S_OPENAPI_ENABLED_VERSION=1.36 \
-    cargo clippy -q "${adapters[@]}" --features metrics,tracing,k8s-openapi -- -D warnings
+    cargo clippy -q "${adapters[@]}" --features metrics,k8s-openapi -- -D warnings
 if_changed 'runtime/*schedules*' step "clippy, schedules" cargo clippy -q -p informer-runtime --features async --lib --profile test -- --cfg shuttle -D warnings
 # Naming an example turns on the features of the dev-dependencies, so this reuses all of clippy's dependencies.
 step "docs" env RUSTDOCFLAGS="-D warnings" cargo doc -q --no-deps --workspace --lib --bin informer --example recovery

@@ -8,10 +8,13 @@
 //! reconcile has read that setting and returned. The floor is the same event without a controller.
 
 use informer_core::rng::Rng;
-use informer_runtime::controller::{ControllerBuilder, Work};
-use informer_runtime::exports::*;
-use informer_runtime::factory::FactoryCore;
-use informer_runtime::handler::Step;
+use informer_runtime::adapters::exports::objects::{LossyObjectMeta, Uid, Version};
+use informer_runtime::adapters::exports::sources::{Change, FedSpec};
+use informer_runtime::adapters::exports::triggers::mapped;
+use informer_runtime::adapters::exports::*;
+use informer_runtime::informers::factory::FactoryCore;
+use informer_runtime::informers::handler::Step;
+use informer_runtime::operators::controller::{ControllerBuilder, Work};
 use std::time::Instant;
 
 const EVENTS: u64 = 100_000;

@@ -205,7 +205,7 @@ pub fn walk<T>(ring: &mut Ring<T>) -> usize {
     let mut deliveries = 0;
     while let Some(turn) = ring.turn() {
         deliveries += 1;
-        if let Turn::Walk(mut walk) = turn {
+        if let Turn::Cursor(mut walk) = turn {
             while walk.advance().is_some() {
                 deliveries += 1;
             }

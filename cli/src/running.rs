@@ -6,10 +6,10 @@ use clap::ValueEnum;
 use informer_core::DynamicObject;
 use informer_core::listener::Notification;
 use informer_runtime::Config;
-use informer_runtime::cache::lister::Lister;
-use informer_runtime::factory::FactoryOptions;
-use informer_runtime::handler::{HandlerOptions, Registration};
-use informer_runtime::informer::InformerSpec;
+use informer_runtime::informers::cache::lister::Lister;
+use informer_runtime::informers::factory::FactoryOptions;
+use informer_runtime::informers::handler::{HandlerOptions, Registration};
+use informer_runtime::informers::informer::InformerSpec;
 use std::sync::Arc;
 use std::time::Duration;
 

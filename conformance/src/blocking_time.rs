@@ -5,10 +5,10 @@ use crate::real_time::{self, Adapter, Handler};
 use crate::scenario::Scenario;
 use informer_blocking::{Client, Factory, Informer};
 use informer_core::DynamicObject;
-use informer_runtime::config::Config;
-use informer_runtime::factory::FactoryOptions;
-use informer_runtime::handler::{HandlerOptions, Registration};
-use informer_runtime::informer::{InformerHandle, InformerSpec};
+use informer_runtime::client::config::Config;
+use informer_runtime::informers::factory::FactoryOptions;
+use informer_runtime::informers::handler::{HandlerOptions, Registration};
+use informer_runtime::informers::informer::{InformerHandle, InformerSpec};
 use std::time::Duration;
 
 /// Plays a scenario with threads, over loopback HTTP.

@@ -3,8 +3,10 @@
 use crate::outcome::Outcome;
 use crate::real_time::{self, Adapter, Handler};
 use crate::scenario::Scenario;
-use informer_smol::{Client, Config, DynamicObject, Factory, FactoryOptions, HandlerOptions};
-use informer_smol::{Informer, InformerHandle, InformerSpec, Registration};
+use informer_smol::handlers::HandlerOptions;
+use informer_smol::handlers::Registration;
+use informer_smol::{Client, Config, DynamicObject, Factory, FactoryOptions};
+use informer_smol::{Informer, InformerHandle, InformerSpec};
 use smol::channel::{Sender, bounded};
 use smol::{Executor, block_on};
 use std::sync::Arc;

@@ -36,7 +36,7 @@ pub mod queue {
 
 /// The deletions for which an acknowledged stream needs more than its notifications.
 pub mod acked {
-    use crate::controller::acked::{self, Acknowledged, Given};
+    use crate::controller::acked::{self, Acknowledged, InFlight};
     use crate::object::{Key, Obj};
     use crate::time::Time;
 
@@ -46,7 +46,7 @@ pub mod acked {
     }
 
     /// Every object that the item holds.
-    pub fn objects_of_item<T>(item: &Given<T>) -> [Option<Obj<T>>; 2] {
+    pub fn objects_of_item<T>(item: &InFlight<T>) -> [Option<Obj<T>>; 2] {
         acked::objects_of_item(item)
     }
 

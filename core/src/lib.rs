@@ -44,7 +44,6 @@ macro_rules! debug_is_display {
 
 #[doc(hidden)]
 pub mod __private;
-mod compat;
 pub mod controller;
 pub mod credentials;
 pub mod decode;
@@ -73,11 +72,7 @@ mod tests;
 pub mod time;
 pub mod wire;
 
-#[doc(hidden)]
-pub use compat::{acknowledged, factory, fed, filter, overlay, saved, shown};
 pub use escape::Escaped;
-#[doc(hidden)]
-pub use object::ObjectMeta;
 pub use object::{
     DynamicObject, Key, KeyRef, LossyObjectMeta, Metadata, Obj, Object, Resource, Uid, UidRef, Version, VersionRef,
 };

@@ -7,10 +7,10 @@
 use crate::bytes::{Bytes, cut};
 use informer_core::{Key, Resource};
 use informer_runtime::Config;
-use informer_runtime::api::ApiRequest;
-use informer_runtime::transport::error::Fault;
-use informer_runtime::transport::http1::{BUFFER, Exchange, Part};
-use informer_runtime::transport::request::Outgoing;
+use informer_runtime::client::api::ApiRequest;
+use informer_runtime::client::transport::error::Fault;
+use informer_runtime::client::transport::http1::{BUFFER, Exchange, Part};
+use informer_runtime::client::transport::request::Outgoing;
 
 /// What happens to the connection after the last byte.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

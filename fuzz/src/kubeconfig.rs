@@ -5,7 +5,7 @@
 //! that must not appear in any error.
 
 use crate::bytes::Bytes;
-use informer_runtime::config::Config;
+use informer_runtime::client::config::Config;
 use std::error::Error;
 use std::fmt::Write as _;
 

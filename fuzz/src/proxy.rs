@@ -7,10 +7,10 @@
 use crate::bytes::{Bytes, cut};
 use informer_core::{Key, Resource};
 use informer_runtime::Config;
-use informer_runtime::api::ApiRequest;
-use informer_runtime::config::HttpVersion;
-use informer_runtime::transport::request::Outgoing;
-use informer_runtime::transport::route::{Handshake, Route};
+use informer_runtime::client::api::ApiRequest;
+use informer_runtime::client::config::HttpVersion;
+use informer_runtime::client::transport::request::Outgoing;
+use informer_runtime::client::transport::route::{Handshake, Route};
 use std::collections::VecDeque;
 use std::io::{self, Read, Write};
 

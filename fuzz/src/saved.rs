@@ -5,7 +5,7 @@
 use informer_core::store::Store;
 use informer_core::store::checkpoint::{Saved, SavedError};
 use informer_core::{DynamicObject, Object, Resource};
-use informer_runtime::informer::InformerSpec;
+use informer_runtime::informers::informer::InformerSpec;
 use serde_json::Value;
 use std::collections::BTreeMap;
 

@@ -6,8 +6,9 @@ pub use informer_tokio::{Controller, Informer, InformerSpec, Key, Obj, Resource}
 pub use serde::de::DeserializeOwned;
 
 use crate::KubeObject;
+use informer_tokio::triggers::Vote;
 use informer_tokio::triggers::when;
-use informer_tokio::{Lister, Meta, Notification, Object, Vote};
+use informer_tokio::{Lister, Meta, Notification, Object};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

@@ -1,9 +1,9 @@
-//! [`Client`]: sends API calls on the calling thread. `Api` and most methods come from `informer_runtime::api::adapter`.
+//! [`Client`]: sends API calls on the calling thread. `Api` and most methods come from `informer_runtime::client::api::adapter`.
 
 use crate::transport::{Handle, Limits, ResponseLimit, Transport, Watcher, Wire};
-use informer_runtime::api::adapter::{Attempt, ClientSettings, Response};
-use informer_runtime::sync::Arc;
-use informer_runtime::transport::error::Fault;
+use informer_runtime::base::sync::Arc;
+use informer_runtime::client::api::adapter::{Attempt, ClientSettings, Response};
+use informer_runtime::client::transport::error::Fault;
 use informer_runtime::{Config, Error};
 use std::time::{Duration, Instant};
 

@@ -6,11 +6,11 @@ use informer_core::controller::{Outcome, ReconcileError};
 use informer_core::{Key, Obj, Object};
 use informer_runtime::__private::live_object;
 use informer_runtime::Error;
-use informer_runtime::controller::{Context, ControllerBuilder, ControllerCore, Work};
-use informer_runtime::guard::{self, Quiet};
-use informer_runtime::handler::HandlerLoop;
-use informer_runtime::informer::InformerHandle;
-use informer_runtime::sync::{Arc, Lives, Weak};
+use informer_runtime::base::guard::{self, CatchDropPanic};
+use informer_runtime::base::sync::{Arc, WaitGroup, Weak};
+use informer_runtime::informers::handler::HandlerLoop;
+use informer_runtime::informers::informer::InformerHandle;
+use informer_runtime::operators::controller::{Context, ControllerBuilder, ControllerCore, Work};
 use std::fmt;
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::Duration;
@@ -73,7 +73,7 @@ impl<T: Object> Controller<T> {
     /// older forms.
     ///
     /// A thread cannot be cancelled. A reconcile past its deadline is reported once as
-    /// [`Observed::Overdue`](crate::Observed::Overdue) and listed by [`stuck`](RunningController::stuck) until it returns. Its
+    /// [`Observed::Overdue`](crate::monitoring::Observed::Overdue) and listed by [`stuck`](RunningController::stuck) until it returns. Its
     /// key does not run again in the meantime, and the other workers continue. Use [`Context::deadline`] to set timeouts
     /// inside the reconciler.
     pub fn reconcile_deadline(mut self, deadline: Duration) -> Self {
@@ -119,22 +119,22 @@ impl<T: Object> Controller<T> {
         for source in sources {
             run_handler(&factory, "source", source);
         }
-        let lives = Arc::new(Lives::default());
-        core.set_adapter(&factory, &lives);
+        let wait_group = Arc::new(WaitGroup::default());
+        core.set_adapter(&factory, &wait_group);
         let pool = Arc::new(Pool {
             core: Arc::clone(&core),
-            lives: Arc::clone(&lives),
+            wait_group: Arc::clone(&wait_group),
             factory: Arc::downgrade(&factory),
             primary: handle,
-            reconcile: Quiet::new(reconcile),
+            reconcile: CatchDropPanic::new(reconcile),
         });
         for number in 1..=core.permanent_workers() {
             let pool = Arc::clone(&pool);
-            factory.spawn(&format!("informer-worker-{number}"), Some(lives.enter()), move || pool.work());
+            factory.spawn(&format!("informer-worker-{number}"), Some(wait_group.enter()), move || pool.work());
         }
         let watched = Arc::clone(&core);
-        factory.spawn("informer-watchdog", Some(lives.enter()), move || watch(&watched));
-        RunningController { workers: Workers { core, lives, factory } }
+        factory.spawn("informer-watchdog", Some(wait_group.enter()), move || watch(&watched));
+        RunningController { workers: Workers { core, wait_group, factory } }
     }
 
     /// Like [`start`](Self::start), for a reconciler with its own error type, such as an enum or `anyhow::Error`.
@@ -164,11 +164,11 @@ impl<T: Object> Controller<T> {
     {
         let running = self.start(reconcile).workers;
         loop {
-            let seen = running.lives.signal().generation();
-            if running.lives.count() == 0 {
+            let seen = running.wait_group.signal().generation();
+            if running.wait_group.count() == 0 {
                 return;
             }
-            running.lives.signal().wait_past(seen, None);
+            running.wait_group.signal().wait_past(seen, None);
         }
     }
 
@@ -195,10 +195,10 @@ impl<T> fmt::Debug for Controller<T> {
 /// What the workers of a controller share.
 struct Pool<T, F> {
     core: Arc<ControllerCore>,
-    lives: Arc<Lives>,
+    wait_group: Arc<WaitGroup>,
     factory: Weak<Inner>,
     primary: InformerHandle<T>,
-    reconcile: Quiet<F>,
+    reconcile: CatchDropPanic<F>,
 }
 
 impl<T: Object, F> Pool<T, F>
@@ -226,7 +226,7 @@ where
     fn add_worker(self: &Arc<Self>) {
         let Some(factory) = self.factory.upgrade() else { return };
         let pool = Arc::clone(self);
-        if factory.try_spawn("informer-worker", Some(self.lives.enter()), move || pool.work()).is_err() {
+        if factory.try_spawn("informer-worker", Some(self.wait_group.enter()), move || pool.work()).is_err() {
             self.core.worker_not_started();
         }
     }
@@ -259,7 +259,7 @@ pub struct RunningController {
 #[derive(Clone)]
 struct Workers {
     core: Arc<ControllerCore>,
-    lives: Arc<Lives>,
+    wait_group: Arc<WaitGroup>,
     factory: Arc<Inner>,
 }
 
@@ -274,7 +274,7 @@ impl RunningController {
     #[doc(alias = "reconcile_on", alias = "WatchesRawSource")]
     pub fn enqueue_from(&self, keys: Receiver<Key>) {
         let core = Arc::clone(&self.workers.core);
-        self.workers.factory.spawn("informer-source", Some(self.workers.lives.enter()), move || {
+        self.workers.factory.spawn("informer-source", Some(self.workers.wait_group.enter()), move || {
             while !core.is_stopping() {
                 match keys.recv_timeout(STOP_POLL) {
                     Ok(key) => core.enqueue(key),
@@ -297,12 +297,12 @@ impl RunningController {
     /// [`Error::StillRunning`] after `within`, or [`Error::WouldDeadlock`] inside a handler or reconciler.
     pub fn wait(&self, within: Duration) -> Result<(), Error> {
         guard::refuse_inside("wait()")?;
-        self.workers.lives.wait_none(within)
+        self.workers.wait_group.wait_none(within)
     }
 }
 
 impl fmt::Debug for RunningController {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "controller with {} threads, {:?}", self.workers.lives.count(), self.counts())
+        write!(f, "controller with {} threads, {:?}", self.workers.wait_group.count(), self.counts())
     }
 }

@@ -6,12 +6,12 @@
 //!
 //! A round visits only the informers that have an event, a command or a due timer.
 
-use crate::request::{Link, cancel, cost, open};
+use crate::request::{FlowControl, cancel, cost, open};
 use crate::shared::{Event, Inner, Message, RequestKey};
 use informer_core::time::Time;
 use informer_runtime::__private::{WakerGuard, linger};
-use informer_runtime::informer::driver::{Drive, GATHER, IoAction, IoEvent};
-use informer_runtime::sync::{Arc, Mutex};
+use informer_runtime::base::sync::{Arc, Mutex};
+use informer_runtime::informers::informer::driver::{Drive, GATHER, IoAction, IoEvent};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::mem;
 use std::task::{Wake, Waker};
@@ -23,7 +23,7 @@ pub(crate) struct DriverThread {
     informers: BTreeMap<usize, Running>,
     next: usize,
     /// The open requests. Events of any other request are ignored.
-    links: HashMap<RequestKey, Arc<Link>>,
+    links: HashMap<RequestKey, Arc<FlowControl>>,
     /// The informers by their deadlines.
     timers: BTreeSet<(Time, usize)>,
     /// The informers that have commands.
@@ -219,7 +219,7 @@ impl Drop for DriverThread {
     }
 }
 
-fn pause(links: &HashMap<RequestKey, Arc<Link>>, key: RequestKey, paused: bool) {
+fn pause(links: &HashMap<RequestKey, Arc<FlowControl>>, key: RequestKey, paused: bool) {
     if let Some(link) = links.get(&key) {
         link.pause(paused);
     }

@@ -11,10 +11,11 @@ use crate::shared::{DRIVER_THREAD, Inner, Message, spawn_failed};
 use informer_runtime::__private::{
     CatchUpWait, Wait, block_on_wait, mark_started, set_run_driver, wait_stopped, with_factory_client,
 };
-use informer_runtime::factory::{FactoryCore, FactoryOptions};
-use informer_runtime::sync::Arc;
-use informer_runtime::sync::mailbox::Inbox;
-use informer_runtime::{Error, guard};
+use informer_runtime::Error;
+use informer_runtime::base::guard;
+use informer_runtime::base::sync::Arc;
+use informer_runtime::base::sync::mailbox::Inbox;
+use informer_runtime::informers::factory::{FactoryCore, FactoryOptions};
 use std::fmt;
 use std::time::Duration;
 
@@ -131,7 +132,7 @@ impl Inner {
     fn stop(&self, timeout: Duration) -> Result<(), Error> {
         guard::refuse_inside("stop()")?;
         self.request_stop();
-        wait_stopped(&self.core, self.core.lives(), timeout)
+        wait_stopped(&self.core, self.core.wait_group(), timeout)
     }
 }
 
@@ -167,7 +168,7 @@ impl Factory {
 
     /// Returns how many of this factory's threads are running.
     pub fn threads(&self) -> usize {
-        self.inner.core.lives().count()
+        self.inner.core.wait_group().count()
     }
 }
 

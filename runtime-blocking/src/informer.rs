@@ -5,13 +5,13 @@ use informer_core::Obj;
 use informer_core::listener::Notification;
 use informer_runtime::__private::{ConditionWait, items_from_source, wait_stopped};
 use informer_runtime::Error;
-use informer_runtime::events::Events;
-use informer_runtime::events::acked::{ItemSource, Items};
-use informer_runtime::guard;
-use informer_runtime::handler::{HandlerLoop, HandlerOptions, Registration};
-use informer_runtime::informer::wait::CatchUp;
-use informer_runtime::informer::{ForAdapters, InformerHandle};
-use informer_runtime::sync::Arc;
+use informer_runtime::base::guard;
+use informer_runtime::base::sync::Arc;
+use informer_runtime::informers::events::Events;
+use informer_runtime::informers::events::acked::{ItemSource, Items};
+use informer_runtime::informers::handler::{HandlerLoop, HandlerOptions, Registration};
+use informer_runtime::informers::informer::wait::CatchUp;
+use informer_runtime::informers::informer::{ForAdapters, InformerHandle};
 use std::time::Duration;
 
 /// A cache of one resource and scope that notifies handlers of changes.
@@ -40,7 +40,7 @@ impl<T: Send + Sync + 'static> Informer<T> {
     }
 
     /// Adds a handler, before or after the start. It receives every cached object and then the changes, one at a
-    /// time and in order. If it falls behind, its notifications wait, up to a limit: see [`Overflow`](crate::Overflow).
+    /// time and in order. If it falls behind, its notifications wait, up to a limit: see [`Overflow`](crate::handlers::Overflow).
     ///
     /// The handler runs on its own thread and may block. A panic is counted and the notification is skipped.
     ///
@@ -104,7 +104,7 @@ impl Inner {
     ) -> Result<(), Error> {
         guard::refuse_inside("stop()")?;
         informer.request_stop();
-        wait_stopped(&self.core, informer.lives(), timeout)
+        wait_stopped(&self.core, informer.wait_group(), timeout)
     }
 }
 

@@ -46,7 +46,7 @@
 //! use informer_blocking::handlers::{Delivery, HandlerOptions};
 //! use informer_blocking::{DynamicObject, Informer, Meta, Object};
 //!
-//! # fn apply(_: &informer_blocking::Item<DynamicObject>) -> std::io::Result<()> { Ok(()) }
+//! # fn apply(_: &informer_blocking::handlers::Item<DynamicObject>) -> std::io::Result<()> { Ok(()) }
 //! # fn example(pods: Informer<DynamicObject>) {
 //! // A callback, which may block. With a filter, an object that starts or stops matching is
 //! // delivered as added or deleted.
@@ -118,19 +118,16 @@ pub use client::{Api, Client, ContextExt, EventRecorder};
 pub use controller::{Controller, Reconciler, RunningController};
 pub use factory::Factory;
 pub use informer::Informer;
+pub use informer_runtime::informers::informer::source::ListerWatcher;
 pub use manager::{Manager, TaskContext};
 pub use operator::Operator;
-pub use runtime::informer::source::ListerWatcher;
 pub use standalone::RunningInformer;
 
 pub use informer_core as core;
-pub use informer_runtime as runtime;
-pub use runtime::events::Events;
-pub use runtime::events::acked::Items;
+pub use informer_runtime::informers::events::Events;
+pub use informer_runtime::informers::events::acked::Items;
 
-pub use informer_runtime::exports::__shown::*;
-#[doc(hidden)]
-pub use informer_runtime::exports::*;
+pub use informer_runtime::adapters::exports::*;
 
 #[cfg(all(doc, not(doctest)))]
 informer_manual::manual!();
@@ -139,5 +136,5 @@ informer_manual::manual!();
 pub mod prelude {
     pub use crate::{Api, Client, ContextExt, Controller, EventRecorder, Factory, Informer, Manager, TaskContext};
     pub use crate::{Operator, Reconciler};
-    pub use informer_runtime::prelude::*;
+    pub use informer_runtime::adapters::prelude::*;
 }

@@ -1,12 +1,12 @@
 //! One thread per open connection. It connects, sends the request, and puts the response into the driver's
-//! [`Inbox`](informer_runtime::sync::mailbox::Inbox).
+//! [`Inbox`](informer_runtime::base::sync::mailbox::Inbox).
 //!
 //! ```text
 //!  driver ── open ──► thread: dial ─► send ─► head ─► chunk ─► chunk … ─► end ──► Inbox ──► driver
-//!     └─ Link: pause, resume, taken, cancel (shuts the socket) ───┘
+//!     └─ FlowControl: pause, resume, taken, cancel (shuts the socket) ───┘
 //! ```
 //!
-//! [`informer_runtime::transport::flow_control`] describes the shared state and the memory bound. A reader that is
+//! [`informer_runtime::client::transport::flow_control`] describes the shared state and the memory bound. A reader that is
 //! cancelled while it connects may outlive a stop, but it runs no user code and delivers nothing.
 
 use crate::shared::{Event, Inner, Message, RequestKey};
@@ -15,23 +15,23 @@ use informer_core::reflector::End;
 use informer_core::wire::Request;
 use informer_runtime::__private::linger::{self, Pacer};
 use informer_runtime::__private::version_check;
-use informer_runtime::guard;
-use informer_runtime::informer::driver::Drive;
-use informer_runtime::informer::source::Source;
-use informer_runtime::sync::{Arc, deadline};
-use informer_runtime::transport::error::Fault;
-use informer_runtime::transport::flow_control;
-use informer_runtime::transport::request::Outgoing;
+use informer_runtime::base::guard;
+use informer_runtime::base::sync::{Arc, deadline};
+use informer_runtime::client::transport::error::Fault;
+use informer_runtime::client::transport::flow_control;
+use informer_runtime::client::transport::request::Outgoing;
+use informer_runtime::informers::informer::driver::Drive;
+use informer_runtime::informers::informer::source::Source;
 use std::cell::Cell;
 use std::time::Instant;
 
 /// The driver's flow control handle to one reader.
-pub(crate) type Link = flow_control::Link<Handle>;
+pub(crate) type FlowControl = flow_control::FlowControl<Handle>;
 
 /// Sends a request on a thread of its own.
-pub(crate) fn open(inner: &Arc<Inner>, key: RequestKey, request: Request, informer: &dyn Drive) -> Arc<Link> {
+pub(crate) fn open(inner: &Arc<Inner>, key: RequestKey, request: Request, informer: &dyn Drive) -> Arc<FlowControl> {
     let source = informer.source();
-    let link = Arc::new(Link::new(inner.core.lives().enter(), informer.enter()));
+    let link = Arc::new(FlowControl::new(inner.core.wait_group().enter(), informer.enter()));
     let reader = Reader {
         inner: Arc::clone(inner),
         link: Arc::clone(&link),
@@ -48,7 +48,7 @@ pub(crate) fn open(inner: &Arc<Inner>, key: RequestKey, request: Request, inform
 }
 
 /// Ends the reader by shutting down its socket.
-pub(crate) fn cancel(link: &Link) {
+pub(crate) fn cancel(link: &FlowControl) {
     if let Some(socket) = link.cancel() {
         socket.shut();
     }
@@ -62,7 +62,7 @@ pub(crate) fn cost(chunk: &Vec<u8>) -> usize {
 /// The state of the thread that runs one request of an informer.
 struct Reader {
     inner: Arc<Inner>,
-    link: Arc<Link>,
+    link: Arc<FlowControl>,
     key: RequestKey,
     /// The request accepts gzip if the server is known to send it.
     needs_version_check: bool,
@@ -182,19 +182,20 @@ impl Drop for Reader {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Client, Config, DynamicObject, Factory, FactoryOptions, InformerSpec, Observed, Resource};
+    use crate::monitoring::Observed;
+    use crate::{Client, Config, DynamicObject, Factory, FactoryOptions, InformerSpec, Resource};
     use informer_core::reflector::ListStrategy;
     use informer_core::wire::{RequestId, Verb};
-    use informer_runtime::sync::OnceLock;
-    use informer_runtime::transport::flow_control::MAX_UNTAKEN;
-    use informer_runtime::transport::http1::BUFFER;
+    use informer_runtime::base::sync::OnceLock;
+    use informer_runtime::client::transport::flow_control::MAX_UNTAKEN;
+    use informer_runtime::client::transport::http1::BUFFER;
     use informer_sim::{Served, Server};
     use std::time::Duration;
 
     #[test]
     fn reader_panic_ends_the_request_with_its_message() {
         let factory = Factory::offline();
-        let link = Arc::new(Link::new(factory.inner.core.lives().enter(), None));
+        let link = Arc::new(FlowControl::new(factory.inner.core.wait_group().enter(), None));
         let reported_connected = Cell::new(false);
         let reader = Reader {
             inner: Arc::clone(&factory.inner),

@@ -4,10 +4,10 @@ use crate::client::Client;
 use informer_core::reflector::End;
 use informer_core::wire::{Head, RequestId};
 use informer_runtime::__private::stack_size;
-use informer_runtime::factory::FactoryCore;
-use informer_runtime::informer::driver::Drive;
-use informer_runtime::sync::Life;
-use informer_runtime::sync::mailbox::Inbox;
+use informer_runtime::base::sync::WaitGroupGuard;
+use informer_runtime::base::sync::mailbox::Inbox;
+use informer_runtime::informers::factory::FactoryCore;
+use informer_runtime::informers::informer::driver::Drive;
 use std::io;
 
 /// The name of the thread that runs a factory's informers.
@@ -51,7 +51,7 @@ impl Inner {
 
     /// Spawns a thread that a stop of the factory waits for. `wait_guard` also counts it in the wait group of an informer or
     /// controller. Both guards are dropped after `work` and its captures.
-    pub(crate) fn spawn(&self, name: &str, wait_guard: Option<Life>, work: impl FnOnce() + Send + 'static) {
+    pub(crate) fn spawn(&self, name: &str, wait_guard: Option<WaitGroupGuard>, work: impl FnOnce() + Send + 'static) {
         self.try_spawn(name, wait_guard, work).unwrap_or_else(|error| spawn_failed(name, &error));
     }
 
@@ -59,10 +59,10 @@ impl Inner {
     pub(crate) fn try_spawn(
         &self,
         name: &str,
-        wait_guard: Option<Life>,
+        wait_guard: Option<WaitGroupGuard>,
         work: impl FnOnce() + Send + 'static,
     ) -> io::Result<()> {
-        let wait_guards = (wait_guard, self.core.lives().enter());
+        let wait_guards = (wait_guard, self.core.wait_group().enter());
         let mut thread = std::thread::Builder::new().name(name.replace('\0', " "));
         // Only the driver decodes. Hundreds of handlers with its stack could exceed a limit on the address space.
         if name == DRIVER_THREAD {

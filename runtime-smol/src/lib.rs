@@ -64,19 +64,16 @@ pub use client::{Api, Client, ContextExt, EventRecorder};
 pub use controller::{Controller, Reconciler, RunningController};
 pub use factory::Factory;
 pub use informer::Informer;
+pub use informer_runtime::informers::informer::source::AsyncListerWatcher;
 pub use items::ItemStream;
 pub use manager::{Manager, TaskContext};
 pub use operator::Operator;
-pub use runtime::informer::source::AsyncListerWatcher;
 pub use standalone::RunningInformer;
 
 pub use informer_core as core;
-pub use informer_runtime as runtime;
-pub use runtime::events::EventStream;
+pub use informer_runtime::informers::events::EventStream;
 
-pub use informer_runtime::exports::__shown::*;
-#[doc(hidden)]
-pub use informer_runtime::exports::*;
+pub use informer_runtime::adapters::exports::*;
 
 #[cfg(all(doc, not(doctest)))]
 informer_manual::manual!();
@@ -85,5 +82,5 @@ informer_manual::manual!();
 pub mod prelude {
     pub use crate::{Api, Client, ContextExt, Controller, EventRecorder, Factory, Informer, Manager, TaskContext};
     pub use crate::{Operator, Reconciler};
-    pub use informer_runtime::prelude::*;
+    pub use informer_runtime::adapters::prelude::*;
 }

@@ -2,9 +2,9 @@
 
 use crate::plain_writes::PlainWrites;
 use futures_rustls::TlsConnector;
-use informer_runtime::executor::{Executor, Network, Socket};
-use informer_runtime::transport::connect::configure_tcp;
-use informer_runtime::transport::route::TlsHandshake;
+use informer_runtime::adapters::executor::{Executor, Network, Socket};
+use informer_runtime::client::transport::connect::configure_tcp;
+use informer_runtime::client::transport::route::TlsHandshake;
 use smol::Async;
 use smol::io::{AsyncRead, AsyncWrite};
 use std::io;

@@ -2,9 +2,9 @@
 //!
 //! Both runtimes use the same reactor and blocking pool, so they differ only in where tasks are spawned.
 
-use informer_runtime::clock::AsyncRuntime;
-use informer_runtime::executor::{BoxFuture, Executor, Sleep, Spawner};
-use informer_runtime::sync::Arc;
+use informer_runtime::adapters::executor::{BoxFuture, Executor, Sleep, Spawner};
+use informer_runtime::base::clock::AsyncRuntime;
+use informer_runtime::base::sync::Arc;
 use smol::Timer;
 use std::cell::Cell;
 use std::future::poll_fn;

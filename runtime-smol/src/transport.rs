@@ -5,12 +5,12 @@ use crate::time::EXECUTOR;
 use bytes::Bytes;
 use informer_core::wire::Head;
 use informer_runtime::__private::version_check::{VersionRequest, await_turn, read_version, with_encoding};
-use informer_runtime::config::HttpVersion;
-use informer_runtime::executor::{Connections, Executor, Http1Connection, Lost, Pool, dial};
-use informer_runtime::sync::Arc;
-use informer_runtime::transport::error::Fault;
-use informer_runtime::transport::request::{Outgoing, Unanswered};
-use informer_runtime::transport::route::Route;
+use informer_runtime::adapters::executor::{Connections, Executor, Http1Connection, Lost, Pool, dial};
+use informer_runtime::base::sync::Arc;
+use informer_runtime::client::config::HttpVersion;
+use informer_runtime::client::transport::error::Fault;
+use informer_runtime::client::transport::request::{Outgoing, Unanswered};
+use informer_runtime::client::transport::route::Route;
 use informer_runtime::{Config, Error};
 use std::time::Duration;
 

@@ -1,9 +1,9 @@
 //! tokio's timers and scheduler, as an [`Executor`].
 
 use informer_runtime::__private::stack_size;
-use informer_runtime::clock::AsyncRuntime;
-use informer_runtime::executor::{BoxFuture, Executor, Sleep, Spawner};
-use informer_runtime::sync::Arc;
+use informer_runtime::adapters::executor::{BoxFuture, Executor, Sleep, Spawner};
+use informer_runtime::base::clock::AsyncRuntime;
+use informer_runtime::base::sync::Arc;
 use std::pin::pin;
 use std::sync::{LazyLock, OnceLock, mpsc};
 use std::task::Context;

@@ -5,9 +5,9 @@
 //! pass, so no test can succeed through a timeout.
 
 use crate::Config;
-use crate::factory::{FactoryCore, FactoryOptions};
-use crate::informer::InformerHandle;
-use crate::informer::manual::{FedSpec, Feeder};
+use crate::informers::factory::{FactoryCore, FactoryOptions};
+use crate::informers::informer::InformerHandle;
+use crate::informers::informer::manual::{FedSpec, Feeder};
 use informer_core::informer::manual::Change;
 use informer_core::{Key, Obj, Resource, Uid, Version};
 use shuttle::Runner;

@@ -2,7 +2,7 @@
 
 use crate::Exit;
 use crate::wait::{Check, check_once};
-use informer_runtime::manager::ManagerHandle;
+use informer_runtime::operators::manager::ManagerHandle;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Instant;
 use tokio::net::TcpListener;

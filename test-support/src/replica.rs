@@ -1,6 +1,6 @@
 //! [`Replica`]: a manager that runs on a thread of its own.
 
-use informer_runtime::manager::{ManagerError, ManagerHandle, StopReason};
+use informer_runtime::operators::manager::{ManagerError, ManagerHandle, StopReason};
 use std::thread::{self, JoinHandle};
 
 /// What a manager's `run` returns.

@@ -10,7 +10,7 @@ use crate::state::{self, Fields};
 use informer_core::__private::number::parse_value;
 use informer_core::{Escaped, Resource};
 use informer_runtime::Config;
-use informer_runtime::testing::AnyFactory;
+use informer_runtime::operators::testing::AnyFactory;
 use informer_sim::__private::{ClientWarning, client_log, has_active_faults, new_test_cluster};
 use informer_sim::{Fault, Served, Server, StoredObject};
 use serde_json::Value;

@@ -4,9 +4,9 @@ use crate::cluster::{Backend, Cluster};
 use crate::error::Error;
 use crate::unblock::unblock;
 use informer_runtime::__private::{AnyManager, AnyOperator, skip_check_requests};
-use informer_runtime::factory::FactoryCore;
-use informer_runtime::manager::{ManagerError, ManagerHandle, StopReason};
-use informer_runtime::testing::{self, AnyFactory};
+use informer_runtime::informers::factory::FactoryCore;
+use informer_runtime::operators::manager::{ManagerError, ManagerHandle, StopReason};
+use informer_runtime::operators::testing::{self, AnyFactory};
 use serde_json::Value;
 use std::fmt;
 use std::sync::{Arc, mpsc};
@@ -138,7 +138,7 @@ pub(crate) fn check_declared(factory: &FactoryCore) -> Result<(), Error> {
 
 pub(crate) fn install_definitions(
     cluster: &Cluster,
-    definitions: Result<Vec<Value>, informer_runtime::error::Error>,
+    definitions: Result<Vec<Value>, informer_runtime::base::error::Error>,
 ) -> Result<(), Error> {
     let definitions = definitions.map_err(|error| Error::setup("installing the CRDs", error))?;
     definitions.iter().try_for_each(|definition| cluster.apply(&definition.to_string()))

@@ -1,8 +1,8 @@
 //! [`Panic`]: a panic of a reconciler, predicate, mapper or handler, which the library has caught.
 
 use informer_runtime::__private::{PanicSite, take_panics};
-use informer_runtime::factory::FactoryCore;
-use informer_runtime::testing;
+use informer_runtime::informers::factory::FactoryCore;
+use informer_runtime::operators::testing;
 use std::any::Any;
 use std::fmt;
 

@@ -2,8 +2,9 @@
 
 use crate::harness::{PATIENCE, cluster};
 use crate::soak::replica::listed_path;
+use informer_blocking::monitoring::Observed;
 use informer_blocking::prelude::*;
-use informer_blocking::{DeleteOptions, ListOptions, Observed};
+use informer_blocking::{DeleteOptions, ListOptions};
 use informer_core::wire::Verb;
 use k8s_openapi::api::core::v1::ConfigMap;
 use std::sync::{Arc, Mutex, mpsc};

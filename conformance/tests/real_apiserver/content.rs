@@ -2,9 +2,8 @@
 
 use crate::harness::{Cluster, PATIENCE, cluster, eventually};
 use crate::sync::DEFINITIONS;
-use informer_blocking::{
-    Client, DynamicObject, Factory, InformerSpec, ListStrategy, Lister, Obj, Object, Resource, SavedError,
-};
+use informer_blocking::caching::{ListStrategy, SavedError};
+use informer_blocking::{Client, DynamicObject, Factory, InformerSpec, Lister, Obj, Object, Resource};
 use serde_json::{Value, json};
 
 const NAMESPACE: &str = "content";

@@ -4,7 +4,7 @@ use crate::harness::{PATIENCE, cluster, eventually};
 use crate::sync::{DEFINITIONS, Widget, define_widgets, widget_template};
 use crate::watcher::{Collection, Watcher};
 use informer_core::Object;
-use informer_runtime::informer::InformerSpec;
+use informer_runtime::informers::informer::InformerSpec;
 
 #[test]
 #[ignore = "needs a real API server"]

@@ -7,9 +7,9 @@
 use crate::harness::{PATIENCE, cluster, eventually};
 use informer_blocking::{Client, Factory};
 use informer_core::{DynamicObject, Key, Obj, Resource};
-use informer_runtime::api::{ApiRequest, DeleteOptions, Deletion, PropagationPolicy};
-use informer_runtime::cache::own_writes::OwnWrites;
-use informer_runtime::informer::InformerSpec;
+use informer_runtime::client::api::{ApiRequest, DeleteOptions, Deletion, PropagationPolicy};
+use informer_runtime::informers::cache::own_writes::OwnWrites;
+use informer_runtime::informers::informer::InformerSpec;
 use informer_runtime::{Config, Error};
 use informer_sim::{Served, Server};
 use serde_json::{Value, json};

@@ -3,7 +3,7 @@
 use crate::harness::{PATIENCE, cluster, eventually};
 use crate::sync::{Widget, define_widgets};
 use informer_blocking::{Client, DynamicObject, Factory, InformerSpec, Object};
-use informer_runtime::api::adapter::imports::DiscoveryRequests;
+use informer_runtime::client::api::adapter::imports::DiscoveryRequests;
 use std::collections::BTreeMap;
 
 #[test]

@@ -3,8 +3,9 @@
 use crate::harness::{Cluster, PATIENCE, cluster, eventually};
 use example_operator::App;
 use example_operator::tasks::Release;
+use informer_blocking::caching::Tuning;
+use informer_blocking::monitoring::Observed;
 use informer_blocking::prelude::*;
-use informer_blocking::{Observed, Tuning};
 use k8s_openapi::api::core::v1::{ConfigMap, Pod, Secret};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;

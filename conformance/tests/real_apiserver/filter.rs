@@ -1,7 +1,9 @@
 //! An informer's client-side filter.
 
 use crate::harness::{PATIENCE, cluster, eventually};
-use informer_blocking::{Client, Factory, Informer, InformerSpec, Key, ListStrategy, Version};
+use informer_blocking::caching::ListStrategy;
+use informer_blocking::objects::Version;
+use informer_blocking::{Client, Factory, Informer, InformerSpec, Key};
 use informer_core::listener::Notification;
 use k8s_openapi::api::core::v1::Secret;
 use serde_json::json;

@@ -145,7 +145,7 @@ impl Cluster {
     pub(crate) fn config_through(&self, proxy: &Proxy) -> Config {
         let mut config = self.config("admin");
         let server = format!("https://{}", proxy.address());
-        config.server = informer_runtime::config::Endpoint::parse(&server).expect("an address");
+        config.server = informer_runtime::client::config::Endpoint::parse(&server).expect("an address");
         config
     }
 

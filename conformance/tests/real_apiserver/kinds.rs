@@ -3,7 +3,7 @@
 use crate::harness::{PATIENCE, cluster, eventually};
 use crate::watcher::list;
 use informer_core::{DynamicObject, Resource};
-use informer_runtime::informer::{InformerHandle, InformerSpec};
+use informer_runtime::informers::informer::{InformerHandle, InformerSpec};
 use test_support::http::Endpoint;
 
 /// Kinds that every cluster serves.

@@ -3,7 +3,7 @@
 use crate::harness::cluster;
 use crate::watcher::{View, Watcher};
 use informer_core::Key;
-use informer_runtime::informer::InformerSpec;
+use informer_runtime::informers::informer::InformerSpec;
 use k8s_openapi::api::core::v1::ConfigMap;
 use serde_json::Value;
 use std::path::Path;

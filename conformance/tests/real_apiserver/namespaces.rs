@@ -2,7 +2,9 @@
 
 use crate::harness::{Cluster, PATIENCE, cluster, eventually};
 use crate::sync::CONFIG_MAPS;
-use informer_runtime::exports::{Cause, DynamicObject, InformerHandle, InformerSpec, Key, Namespaces, Outcome, Tuning};
+use informer_runtime::adapters::exports::caching::{Namespaces, Tuning};
+use informer_runtime::adapters::exports::handlers::Cause;
+use informer_runtime::adapters::exports::{DynamicObject, InformerHandle, InformerSpec, Key, Outcome};
 use serde_json::json;
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};

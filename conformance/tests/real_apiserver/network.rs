@@ -5,7 +5,7 @@ use crate::sync::{CONFIG_MAPS, map_template};
 use crate::watcher::{Collection, Watcher};
 use informer_core::reflector::{Tuning, reason};
 use informer_core::rng::Rng;
-use informer_runtime::informer::InformerSpec;
+use informer_runtime::informers::informer::InformerSpec;
 use k8s_openapi::api::core::v1::ConfigMap;
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;

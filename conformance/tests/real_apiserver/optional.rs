@@ -2,8 +2,9 @@
 
 use crate::harness::{Cluster, PATIENCE, cluster, eventually};
 use crate::sync::DEFINITIONS;
+use informer_blocking::monitoring::{Notice, Observed};
 use informer_blocking::prelude::*;
-use informer_blocking::{ManagerHandle, Notice, Notification, Observed};
+use informer_blocking::{ManagerHandle, Notification};
 use serde_json::{Value, json};
 use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
@@ -129,7 +130,8 @@ impl Scene {
     }
 
     fn is_watching(&self) -> bool {
-        self.monitors.phase() == informer_blocking::Phase::Watching && self.monitors.degraded_since().is_none()
+        self.monitors.phase() == informer_blocking::monitoring::Phase::Watching
+            && self.monitors.degraded_since().is_none()
     }
 
     /// Waits for these additions to the history. Two threads write it, so their order is not checked.

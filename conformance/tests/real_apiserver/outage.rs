@@ -4,7 +4,7 @@ use crate::harness::{PATIENCE, cluster};
 use crate::sync::{CONFIG_MAPS, map_template};
 use crate::watcher::{Collection, Logged, Watcher};
 use informer_core::reflector::{Phase, reason};
-use informer_runtime::informer::InformerSpec;
+use informer_runtime::informers::informer::InformerSpec;
 use k8s_openapi::api::core::v1::ConfigMap;
 use std::net::TcpStream;
 use std::thread::{self, sleep};

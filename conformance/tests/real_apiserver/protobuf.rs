@@ -2,9 +2,11 @@
 
 use crate::harness::{Cluster, PATIENCE, cluster, eventually};
 use crate::sync::DEFINITIONS;
+use informer_blocking::caching::{InformerDefaults, ListStrategy};
+use informer_blocking::objects::{DecodeError, LossyObjectMeta};
 use informer_blocking::{
-    Client, Compact, Controller, DecodeError, DynamicObject, Factory, FactoryOptions, InformerDefaults, InformerSpec,
-    Key, ListStrategy, Lister, LossyObjectMeta, MetadataOnly, Object, Outcome, Resource,
+    Client, Compact, Controller, DynamicObject, Factory, FactoryOptions, InformerSpec, Key, Lister, MetadataOnly,
+    Object, Outcome, Resource,
 };
 use informer_core::object::{Schema, controller_reference};
 use k8s_openapi::api::core::v1::{Pod, Secret};

@@ -5,7 +5,7 @@ use crate::sync::{Widget, define_widgets, widget_template};
 use crate::watcher::{Collection, Logged, Watcher};
 use informer_core::reflector::{ListStrategy, Phase, Tuning};
 use informer_core::{DynamicObject, Obj, Object, Resource};
-use informer_runtime::informer::InformerSpec;
+use informer_runtime::informers::informer::InformerSpec;
 use serde_json::json;
 use socket2::{Domain, Socket, Type};
 use std::net::SocketAddr;

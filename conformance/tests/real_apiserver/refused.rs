@@ -4,7 +4,7 @@ use crate::harness::{cluster, eventually};
 use crate::sync::CONFIG_MAPS;
 use crate::watcher::Watcher;
 use informer_core::{DynamicObject, Resource};
-use informer_runtime::informer::InformerSpec;
+use informer_runtime::informers::informer::InformerSpec;
 use std::time::Duration;
 
 /// Returns the error of `synced` after the first failure.

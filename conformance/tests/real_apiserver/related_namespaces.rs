@@ -1,8 +1,9 @@
 //! An operator whose ServiceAccount has a Role in each of two namespaces, and no cluster-wide rights.
 #![allow(deprecated)] // the fallback is for released forms, such as `start_with_object`
 
+use informer_blocking::RunningController;
+use informer_blocking::monitoring::Observed;
 use informer_blocking::prelude::*;
-use informer_blocking::{Observed, RunningController};
 use informer_core::informer::Notice;
 use informer_runtime::__private::confine;
 use informer_testkit::Cluster;

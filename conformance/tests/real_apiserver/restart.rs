@@ -5,7 +5,7 @@ use crate::network::quick;
 use crate::sync::{CONFIG_MAPS, map_template};
 use crate::watcher::{Collection, Watcher};
 use informer_core::reflector::Phase;
-use informer_runtime::informer::InformerSpec;
+use informer_runtime::informers::informer::InformerSpec;
 use k8s_openapi::api::core::v1::ConfigMap;
 use std::time::Duration;
 

@@ -7,7 +7,7 @@ use crate::watcher::{Collection, Watcher, list};
 use informer_blocking::{Client, Controller, Factory, FactoryOptions, Outcome};
 use informer_core::Key;
 use informer_core::reflector::{ListStrategy, Tuning, reason};
-use informer_runtime::informer::InformerSpec;
+use informer_runtime::informers::informer::InformerSpec;
 use k8s_openapi::api::core::v1::ConfigMap;
 use serde_json::Value;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};

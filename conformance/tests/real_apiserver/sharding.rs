@@ -3,8 +3,10 @@
 mod plain;
 
 use crate::harness::{Cluster, cluster, eventually};
+use informer_blocking::Compact;
+use informer_blocking::caching::ListStrategy;
 use informer_blocking::prelude::*;
-use informer_blocking::{Compact, ListStrategy, itself};
+use informer_blocking::triggers::itself;
 use k8s_openapi::api::core::v1::ConfigMap;
 use serde::{Deserialize, Serialize};
 use serde_json::json;

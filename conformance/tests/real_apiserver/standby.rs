@@ -2,8 +2,9 @@
 
 use crate::harness::{Cluster, cluster, eventually};
 use crate::soak::replica::listed_path;
+use informer_blocking::monitoring::{ElectionEvent, Observed};
+use informer_blocking::objects::LossyObjectMeta;
 use informer_blocking::prelude::*;
-use informer_blocking::{ElectionEvent, LossyObjectMeta, Observed};
 use k8s_openapi::api::core::v1::ConfigMap;
 use serde::Deserialize;
 use serde_json::json;

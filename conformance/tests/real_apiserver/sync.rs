@@ -3,7 +3,7 @@
 use crate::harness::{Cluster, cluster, eventually};
 use crate::watcher::{Collection, Watcher};
 use informer_core::{DynamicObject, LossyObjectMeta, Object, Resource};
-use informer_runtime::informer::InformerSpec;
+use informer_runtime::informers::informer::InformerSpec;
 use k8s_openapi::api::core::v1::{ConfigMap, Pod};
 use serde_json::{Value, json};
 

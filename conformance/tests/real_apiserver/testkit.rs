@@ -4,8 +4,9 @@ mod live;
 mod process;
 mod webhooks;
 
+use informer_blocking::DeleteOptions;
 use informer_blocking::prelude::*;
-use informer_blocking::{DeleteOptions, PropagationPolicy};
+use informer_blocking::requests::PropagationPolicy;
 use informer_testkit::{Cluster, Fault, PodState};
 use serde_json::json;
 use std::fmt::Debug;

@@ -6,7 +6,7 @@
 //!                             └────────────────────────────────────────────────────────────────────────────────┘
 //! ```
 //!
-//! [`tell`](Acknowledged::tell) records a notification, [`take`](Acknowledged::take) returns an item ([`Given`]), and
+//! [`tell`](Acknowledged::tell) records a notification, [`take`](Acknowledged::take) returns an item ([`InFlight`]), and
 //! [`answer`](Acknowledged::answer) acknowledges it with a [`Verdict`]. `Done` and `GiveUp` *settle* the item. After any
 //! other verdict, its key is delivered again.
 //!
@@ -56,7 +56,7 @@
 //! ```
 
 use crate::controller::{Controller, ControllerConfig, Counts, Finished, Run, Verdict};
-use crate::listener::last_delivered::Shown as LastDelivered;
+use crate::listener::last_delivered::LastDelivered;
 use crate::listener::{Cause, Notification};
 use crate::object::{Key, Obj, same_incarnation};
 #[cfg(debug_assertions)]
@@ -72,7 +72,7 @@ use hashbrown::HashSet;
 /// An item: one key's change to process. Acknowledge it with [`Acknowledged::answer`], or the key is never delivered
 /// again.
 #[must_use = "pass it to `Acknowledged::answer`, or its key is never delivered again"]
-pub struct Given<T> {
+pub struct InFlight<T> {
     run: Run,
     object: Option<Obj<T>>,
     last: Option<Obj<T>>,
@@ -81,7 +81,7 @@ pub struct Given<T> {
     is_new_to_this_run: bool,
 }
 
-impl<T> Given<T> {
+impl<T> InFlight<T> {
     /// Namespace and name.
     pub fn key(&self) -> &Key {
         self.run.key()
@@ -110,7 +110,7 @@ impl<T> Given<T> {
     }
 }
 
-impl<T> fmt::Debug for Given<T> {
+impl<T> fmt::Debug for InFlight<T> {
     /// Prints only identities, because a value may hold a Secret's data.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match (&self.object, &self.last) {
@@ -238,7 +238,7 @@ impl<T> Acknowledged<T> {
 
     /// Returns the next item, using `read_cache` to read its object from the cache. Returns `None` if no key is ready, which
     /// excludes keys that are in flight or waiting for a retry.
-    pub fn take(&mut self, now: Time, mut read_cache: impl FnMut(&Key) -> Option<Obj<T>>) -> Option<Given<T>> {
+    pub fn take(&mut self, now: Time, mut read_cache: impl FnMut(&Key) -> Option<Obj<T>>) -> Option<InFlight<T>> {
         // The loop terminates, because each iteration consumes a ready key and none becomes ready meanwhile.
         loop {
             let run = self.controller.next(now)?;
@@ -254,7 +254,7 @@ impl<T> Acknowledged<T> {
             let initial = self.unacknowledged_initial.contains(run.key());
             let is_new_to_this_run = initial && is_same_object(last.as_ref(), object.as_ref());
             self.check_step();
-            return Some(Given { run, object, last, initial, is_new_to_this_run });
+            return Some(InFlight { run, object, last, initial, is_new_to_this_run });
         }
     }
 
@@ -301,7 +301,7 @@ impl<T> Acknowledged<T> {
     /// # Panics
     ///
     /// If the item belongs to another stream.
-    pub fn answer(&mut self, now: Time, item: Given<T>, verdict: Verdict) -> Finished {
+    pub fn answer(&mut self, now: Time, item: InFlight<T>, verdict: Verdict) -> Finished {
         let is_settled = settles(&verdict);
         let settles_deletion = item.object.is_none() && is_settled;
         self.unacknowledged_initial.remove(item.key());
@@ -410,7 +410,7 @@ pub(crate) fn is_unfinished<T>(stream: &Acknowledged<T>, key: &Key) -> bool {
 }
 
 /// Returns the objects of an item, so that the caller can keep them alive while it holds a lock.
-pub(crate) fn objects_of_item<T>(item: &Given<T>) -> [Option<Obj<T>>; 2] {
+pub(crate) fn objects_of_item<T>(item: &InFlight<T>) -> [Option<Obj<T>>; 2] {
     [item.object.clone(), item.last.clone()]
 }
 
@@ -500,7 +500,7 @@ mod tests {
             }
         }
 
-        fn take(&self, stream: &mut Acknowledged<u64>, now: Time) -> Option<Given<u64>> {
+        fn take(&self, stream: &mut Acknowledged<u64>, now: Time) -> Option<InFlight<u64>> {
             stream.take(now, |key| self.live.get(key).cloned())
         }
     }
@@ -524,7 +524,7 @@ mod tests {
         stream.check();
     }
 
-    fn describe(item: &Given<u64>) -> String {
+    fn describe(item: &InFlight<u64>) -> String {
         format!("{item:?}")
     }
 
@@ -539,7 +539,7 @@ mod tests {
         initial_pending: usize,
         /// The initial keys that the stream has received, and that are not acknowledged.
         initial: BTreeSet<Key>,
-        in_flight: Vec<Given<u64>>,
+        in_flight: Vec<InFlight<u64>>,
         /// The version of each object as the consumer knows it.
         view: BTreeMap<Key, u64>,
         sync_reports: u32,
@@ -627,7 +627,7 @@ mod tests {
             self.acknowledge(item, verdict);
         }
 
-        fn acknowledge(&mut self, item: Given<u64>, verdict: Verdict) {
+        fn acknowledge(&mut self, item: InFlight<u64>, verdict: Verdict) {
             if let Some(object) = item.object() {
                 self.view.insert(item.key().clone(), **object);
             } else if matches!(verdict, Verdict::Done | Verdict::GiveUp(_)) {

@@ -41,7 +41,7 @@
 //! assert_eq!(running_only.apply(&fails).unwrap().to_string(), "deleted web/a@2");
 //! ```
 
-use crate::listener::last_delivered::Shown;
+use crate::listener::last_delivered::LastDelivered;
 use crate::listener::{Cause, Notification};
 use crate::object::{Key, Obj, same_incarnation};
 use alloc::borrow::Cow;
@@ -55,13 +55,13 @@ type Keep<T> = dyn FnMut(&Obj<T>) -> bool + Send + Sync;
 pub struct Filter<T> {
     keep: Box<Keep<T>>,
     /// The objects that the handler currently has.
-    seen: Shown<T>,
+    seen: LastDelivered<T>,
 }
 
 impl<T> Filter<T> {
     /// Creates a filter for a handler that has received nothing yet. `seed` seeds its hash table.
     pub fn new(seed: u64, keep: impl FnMut(&Obj<T>) -> bool + Send + Sync + 'static) -> Self {
-        Filter { keep: Box::new(keep), seen: Shown::new(seed) }
+        Filter { keep: Box::new(keep), seen: LastDelivered::new(seed) }
     }
 
     /// Removes and returns the remembered objects, so that the caller can drop them one at a time.
@@ -162,23 +162,23 @@ mod tests {
 
     /// What the predicate does for an object.
     #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-    enum Outcome {
+    enum PredicateResult {
         Keep,
         Drop,
         Panic,
     }
 
-    fn outcome() -> impl Strategy<Value = Outcome> {
-        prop_oneof![4 => Just(Outcome::Keep), 4 => Just(Outcome::Drop), 1 => Just(Outcome::Panic)]
+    fn outcome() -> impl Strategy<Value = PredicateResult> {
+        prop_oneof![4 => Just(PredicateResult::Keep), 4 => Just(PredicateResult::Drop), 1 => Just(PredicateResult::Panic)]
     }
 
     #[derive(Clone, Copy, Debug)]
     enum Op {
-        Put(u8, Outcome),
+        Put(u8, PredicateResult),
         Delete(u8, bool),
         Resync(u8),
         /// The predicate switches from the first outcome to the second.
-        Flip(Outcome, Outcome),
+        Flip(PredicateResult, PredicateResult),
     }
 
     fn op() -> impl Strategy<Value = Op> {
@@ -190,13 +190,13 @@ mod tests {
         ]
     }
 
-    fn object(key: u8, version: u64, outcome: Outcome) -> Obj<Outcome> {
+    fn object(key: u8, version: u64, outcome: PredicateResult) -> Obj<PredicateResult> {
         Obj::new(Key::new("ns", &format!("k{key}")), Uid::new("u"), Version::new(&version.to_string()), outcome)
     }
 
     /// Applies a notification to the handler's view. Checks the order of add, update and delete, and that `old` is the
     /// same handle that the handler has.
-    fn see(view: &mut BTreeMap<Key, Obj<Outcome>>, delivered: &Notification<Outcome>) {
+    fn see(view: &mut BTreeMap<Key, Obj<PredicateResult>>, delivered: &Notification<PredicateResult>) {
         let key = delivered.key().to_key();
         let has = view.get(delivered.key().as_str());
         let repeats = matches!(delivered, Notification::Updated { old, new, .. } if Obj::ptr_eq(old, new));
@@ -219,24 +219,24 @@ mod tests {
 
     /// A filter with a changeable predicate, and the resulting view of its handler.
     struct Filtered {
-        filter: Filter<Outcome>,
+        filter: Filter<PredicateResult>,
         remap: Arc<Remap>,
-        view: BTreeMap<Key, Obj<Outcome>>,
+        view: BTreeMap<Key, Obj<PredicateResult>>,
         /// Keys for which the predicate panicked on the latest change.
         panicked: BTreeMap<Key, ()>,
     }
 
-    const OUTCOMES: [Outcome; 3] = [Outcome::Keep, Outcome::Drop, Outcome::Panic];
+    const OUTCOMES: [PredicateResult; 3] = [PredicateResult::Keep, PredicateResult::Drop, PredicateResult::Panic];
 
     /// Maps the outcome stored in an object to the predicate's current outcome, as indexes into [`OUTCOMES`].
     struct Remap([AtomicUsize; 3]);
 
     impl Remap {
-        fn of(&self, outcome: Outcome) -> Outcome {
+        fn of(&self, outcome: PredicateResult) -> PredicateResult {
             OUTCOMES[self.0[outcome as usize].load(Ordering::Relaxed)]
         }
 
-        fn change(&self, from: Outcome, to: Outcome) {
+        fn change(&self, from: PredicateResult, to: PredicateResult) {
             for now in &self.0 {
                 _ = now.compare_exchange(from as usize, to as usize, Ordering::Relaxed, Ordering::Relaxed);
             }
@@ -247,18 +247,18 @@ mod tests {
         fn new() -> Self {
             let now = Arc::new(Remap([0, 1, 2].map(AtomicUsize::new)));
             let inside = Arc::clone(&now);
-            let filter = Filter::new(7, move |object: &Obj<Outcome>| {
+            let filter = Filter::new(7, move |object: &Obj<PredicateResult>| {
                 let outcome = inside.of(**object);
                 match outcome {
-                    Outcome::Keep => true,
-                    Outcome::Drop => false,
-                    Outcome::Panic => resume_unwind(Box::new("on purpose")), // without a line on stderr
+                    PredicateResult::Keep => true,
+                    PredicateResult::Drop => false,
+                    PredicateResult::Panic => resume_unwind(Box::new("on purpose")), // without a line on stderr
                 }
             });
             Filtered { filter, remap: now, view: BTreeMap::new(), panicked: BTreeMap::new() }
         }
 
-        fn notify(&mut self, event: &Notification<Outcome>) {
+        fn notify(&mut self, event: &Notification<PredicateResult>) {
             let before = self.view.clone();
             match catch_unwind(AssertUnwindSafe(|| self.filter.apply(event).map(Cow::into_owned))) {
                 Ok(delivered) => {
@@ -278,7 +278,7 @@ mod tests {
         /// on which the predicate returned.
         #[test]
         fn sequence_stays_valid_under_any_predicate(ops in prop::collection::vec(op(), 0..120)) {
-            let mut world = BTreeMap::<u8, Obj<Outcome>>::new();
+            let mut world = BTreeMap::<u8, Obj<PredicateResult>>::new();
             let mut filtered = Filtered::new();
             // The expected view: whether each key passed the filter at its last change.
             let mut kept = BTreeMap::<Key, bool>::new();
@@ -294,7 +294,7 @@ mod tests {
                     }
                     Op::Delete(key, known) => {
                         let Some(old) = world.remove(&key) else { continue };
-                        let object = if known { object(key, version as u64, Outcome::Drop) } else { old.clone() };
+                        let object = if known { object(key, version as u64, PredicateResult::Drop) } else { old.clone() };
                         Notification::Deleted { object, old, cause, final_state_known: known }
                     }
                     Op::Resync(key) => {
@@ -310,8 +310,8 @@ mod tests {
                 let outcome = filtered.remap.of(**event.object());
                 match (&event, outcome) {
                     (Notification::Deleted { .. }, _) => _ = kept.remove(event.key().as_str()),
-                    (_, Outcome::Panic) => {}
-                    (_, outcome) => _ = kept.insert(event.key().to_key(), outcome == Outcome::Keep),
+                    (_, PredicateResult::Panic) => {}
+                    (_, outcome) => _ = kept.insert(event.key().to_key(), outcome == PredicateResult::Keep),
                 }
                 let want: Vec<_> = kept.iter().filter(|(_, keep)| **keep).map(|(key, _)| key.clone()).collect();
                 prop_assert_eq!(filtered.view.keys().cloned().collect::<Vec<_>>(), want);
@@ -324,34 +324,34 @@ mod tests {
         }
     }
 
-    fn lines(filtered: &mut Filter<Outcome>, events: &[Notification<Outcome>]) -> Vec<String> {
-        let show = |event: Cow<'_, Notification<Outcome>>| {
+    fn lines(filtered: &mut Filter<PredicateResult>, events: &[Notification<PredicateResult>]) -> Vec<String> {
+        let show = |event: Cow<'_, Notification<PredicateResult>>| {
             let initial = matches!(*event, Notification::Added { initial: true, .. });
             format!("{:?}{}", *event, if initial { ", initial" } else { "" })
         };
         events.iter().filter_map(|event| filtered.apply(event).map(show)).collect()
     }
 
-    fn keeps() -> Filter<Outcome> {
-        Filter::new(7, |object: &Obj<Outcome>| match **object {
-            Outcome::Keep => true,
-            Outcome::Drop => false,
-            Outcome::Panic => resume_unwind(Box::new("on purpose")),
+    fn keeps() -> Filter<PredicateResult> {
+        Filter::new(7, |object: &Obj<PredicateResult>| match **object {
+            PredicateResult::Keep => true,
+            PredicateResult::Drop => false,
+            PredicateResult::Panic => resume_unwind(Box::new("on purpose")),
         })
     }
 
-    fn added(object: &Obj<Outcome>) -> Notification<Outcome> {
+    fn added(object: &Obj<PredicateResult>) -> Notification<PredicateResult> {
         Notification::Added { object: object.clone(), initial: true, cause: Cause::List }
     }
 
-    fn updated(old: &Obj<Outcome>, new: &Obj<Outcome>, cause: Cause) -> Notification<Outcome> {
+    fn updated(old: &Obj<PredicateResult>, new: &Obj<PredicateResult>, cause: Cause) -> Notification<PredicateResult> {
         Notification::Updated { old: old.clone(), new: new.clone(), cause }
     }
 
     #[test]
     fn trap68_object_that_starts_passing_is_a_non_initial_add() {
-        let out = object(1, 1, Outcome::Drop);
-        let inside = object(1, 2, Outcome::Keep);
+        let out = object(1, 1, PredicateResult::Drop);
+        let inside = object(1, 2, PredicateResult::Keep);
         let delivered = lines(&mut keeps(), &[added(&out), updated(&out, &inside, Cause::Watch)]);
         assert_eq!(delivered, ["added ns/k1@2 by Watch"]);
         assert_eq!(lines(&mut keeps(), &[added(&inside)]), ["added ns/k1@2 by List, initial"]);
@@ -359,9 +359,9 @@ mod tests {
 
     #[test]
     fn deletion_is_delivered_even_if_final_state_fails_filter() {
-        let inside = object(1, 1, Outcome::Keep);
-        let last = object(1, 2, Outcome::Drop);
-        let deleted = |object: &Obj<Outcome>, final_state_known| Notification::Deleted {
+        let inside = object(1, 1, PredicateResult::Keep);
+        let last = object(1, 2, PredicateResult::Drop);
+        let deleted = |object: &Obj<PredicateResult>, final_state_known| Notification::Deleted {
             object: object.clone(),
             old: inside.clone(),
             cause: Cause::Watch,
@@ -371,7 +371,7 @@ mod tests {
         assert_eq!(delivered[1], "deleted ns/k1@2 by Watch");
         let delivered = lines(&mut keeps(), &[added(&inside), deleted(&inside, false)]);
         assert_eq!(delivered[1], "deleted ns/k1@1 (final state unknown) by Watch");
-        let unasked = object(1, 3, Outcome::Panic);
+        let unasked = object(1, 3, PredicateResult::Panic);
         assert_eq!(
             lines(&mut keeps(), &[deleted(&unasked, true)]),
             Vec::<String>::new(),
@@ -381,8 +381,8 @@ mod tests {
 
     #[test]
     fn deletion_after_panic_on_recreation_deletes_handlers_object() {
-        let first = object(1, 1, Outcome::Keep);
-        let second = Obj::new(first.key().to_key(), Uid::new("v"), Version::new("2"), Outcome::Panic);
+        let first = object(1, 1, PredicateResult::Keep);
+        let second = Obj::new(first.key().to_key(), Uid::new("v"), Version::new("2"), PredicateResult::Panic);
         let mut filter = keeps();
         assert!(filter.apply(&added(&first)).is_some());
         let recreated = updated(&first, &second, Cause::Relist);
@@ -395,8 +395,8 @@ mod tests {
 
     #[test]
     fn resync_repeats_only_passing_objects() {
-        let inside = object(1, 1, Outcome::Keep);
-        let out = object(2, 2, Outcome::Drop);
+        let inside = object(1, 1, PredicateResult::Keep);
+        let out = object(2, 2, PredicateResult::Drop);
         let resync = |object| updated(object, object, Cause::Resync);
         let delivered = lines(&mut keeps(), &[added(&inside), added(&out), resync(&inside), resync(&out)]);
         assert_eq!(delivered, ["added ns/k1@1 by List, initial", "resync ns/k1@1 by Resync"]);
@@ -404,7 +404,13 @@ mod tests {
 
     #[test]
     fn panic_skips_change_without_inventing_a_deletion() {
-        let versions = [Outcome::Keep, Outcome::Panic, Outcome::Keep, Outcome::Panic, Outcome::Drop];
+        let versions = [
+            PredicateResult::Keep,
+            PredicateResult::Panic,
+            PredicateResult::Keep,
+            PredicateResult::Panic,
+            PredicateResult::Drop,
+        ];
         let versions: Vec<_> = (1..).zip(versions).map(|(version, outcome)| object(1, version, outcome)).collect();
         let mut events = vec![added(&versions[0])];
         events.extend(versions.windows(2).map(|pair| updated(&pair[0], &pair[1], Cause::Watch)));
@@ -425,12 +431,12 @@ mod tests {
     fn resync_delivers_change_skipped_by_panic_as_relist() {
         let panics = Arc::new(AtomicBool::new(true));
         let inside = Arc::clone(&panics);
-        let mut filter = Filter::new(7, move |object: &Obj<Outcome>| {
+        let mut filter = Filter::new(7, move |object: &Obj<PredicateResult>| {
             let panics = inside.load(Ordering::Relaxed);
             if panics && object.version().as_str() == "2" { resume_unwind(Box::new("on purpose")) } else { true }
         });
-        let first = object(1, 1, Outcome::Keep);
-        let second = object(1, 2, Outcome::Keep);
+        let first = object(1, 1, PredicateResult::Keep);
+        let second = object(1, 2, PredicateResult::Keep);
         assert_eq!(lines(&mut filter, &[added(&first)]).len(), 1);
         let update = updated(&first, &second, Cause::Watch);
         assert!(catch_unwind(AssertUnwindSafe(|| filter.apply(&update).is_some())).is_err());

@@ -3,11 +3,11 @@
 //! It stores one object handle per key and no separate copy of the key.
 //!
 //! ```
-//! use informer_core::listener::last_delivered::Shown;
+//! use informer_core::listener::last_delivered::LastDelivered;
 //! use informer_core::{Key, Obj, Uid, Version};
 //!
 //! let pod = |version: &str| Obj::new(Key::new("web", "a"), Uid::new("u"), Version::new(version), ());
-//! let mut seen = Shown::new(7);
+//! let mut seen = LastDelivered::new(7);
 //! assert!(seen.put(pod("1")).is_none());
 //! assert_eq!(seen.put(pod("2")).unwrap().version().as_str(), "1");
 //! assert_eq!(seen.get(&Key::new("web", "a")).unwrap().version().as_str(), "2");
@@ -22,16 +22,16 @@ use hashbrown::HashTable;
 use hashbrown::hash_table::Entry;
 
 /// One object per key; see the [module](self).
-pub struct Shown<T> {
+pub struct LastDelivered<T> {
     table: HashTable<Obj<T>>,
     hasher: FixedState,
 }
 
-impl<T> Shown<T> {
+impl<T> LastDelivered<T> {
     /// Creates an empty table. `seed` seeds its hasher and should be unpredictable in production, because object names
     /// are untrusted.
     pub fn new(seed: u64) -> Self {
-        Shown { table: HashTable::new(), hasher: FixedState::with_seed(seed) }
+        LastDelivered { table: HashTable::new(), hasher: FixedState::with_seed(seed) }
     }
 
     /// The number of keys.
@@ -51,7 +51,7 @@ impl<T> Shown<T> {
 
     /// Stores `object` and returns the previous object for its key.
     pub fn put(&mut self, object: Obj<T>) -> Option<Obj<T>> {
-        let Shown { table, hasher } = self;
+        let LastDelivered { table, hasher } = self;
         let hash = hasher.hash_one(object.key());
         match table.entry(hash, |seen| seen.key() == object.key(), |seen| hasher.hash_one(seen.key())) {
             Entry::Occupied(mut found) => Some(core::mem::replace(found.get_mut(), object)),
@@ -69,14 +69,14 @@ impl<T> Shown<T> {
     }
 }
 
-impl<T> Shown<T> {
+impl<T> LastDelivered<T> {
     /// Removes and returns all objects.
     pub(crate) fn take(&mut self) -> impl Iterator<Item = Obj<T>> + use<T> {
         core::mem::take(&mut self.table).into_iter()
     }
 }
 
-impl<T> fmt::Debug for Shown<T> {
+impl<T> fmt::Debug for LastDelivered<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} seen", self.len())
     }

@@ -6,7 +6,7 @@
 //! ```
 //!
 //! The notifications of a commit form one shared [`Batch`]. Each handler's [`Ring`] holds a reference to it and a
-//! position. The handler borrows a run of notifications as a [`Walk`].
+//! position. The handler borrows a run of notifications as a [`Cursor`].
 //!
 //! The initial state and a resync are each one entry that iterates over a snapshot, with live changes queued behind it.
 //! By default a ring grows, and delivers every notification in order. Past its [limit](Overflow), it coalesces to at most
@@ -57,7 +57,7 @@ mod tests;
 
 pub use crate::event::{Cause, Notification};
 pub use batch::{Batch, Batches};
-pub use cursor::Walk;
+pub use cursor::Cursor;
 pub use overflow::{DEFAULT_LIMIT, Overflow};
 pub use recreated::Recreated;
 pub use ring::{Delivery, Ring, RingStats, Turn};

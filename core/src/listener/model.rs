@@ -18,7 +18,7 @@ use std::vec::Vec;
 /// A handler as a runtime drives it: a cursor, and the position that it shares with the producer.
 struct CursorHandler {
     ring: Ring<u64>,
-    walk: Option<Walk<u64>>,
+    walk: Option<Cursor<u64>>,
     /// The shared position; `None` if nothing is borrowed.
     place: Option<usize>,
 }
@@ -50,7 +50,7 @@ impl CursorHandler {
         self.recall();
         match self.ring.turn()? {
             Turn::Synced => Some("Synced".into()),
-            Turn::Walk(walk) => {
+            Turn::Cursor(walk) => {
                 self.place = Some(walk.place());
                 let notifications = format!("{:?}", Delivery::Notification(walk.current().clone()));
                 self.walk = Some(walk);

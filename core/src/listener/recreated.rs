@@ -139,7 +139,7 @@ mod tests {
         let second = at("u2", 5);
         let mut ring = flagged(9);
         ring.push_batch(&unseen(&first, &second));
-        let Some(Turn::Walk(mut walk)) = ring.turn() else { panic!("expected a cursor") };
+        let Some(Turn::Cursor(mut walk)) = ring.turn() else { panic!("expected a cursor") };
         assert!(walk.current().is_recreation() && walk.current().cause() == Cause::Relist);
         assert_eq!(walk.current().to_string(), "updated ns/a@5 (was 1, recreated)");
         assert_eq!((walk.place(), walk.advance(), ring.len()), (2, None, 0), "one call consumes both");

@@ -246,7 +246,7 @@ fn recalled_cursor_is_merged_from_its_position() {
     let mut ring = Ring::new(Overflow::Coalesce { limit: 3 });
     let update = |old| Notification::Updated { old: object("a", old), new: object("a", old + 1), cause: Cause::Watch };
     ring.push_batch(&Batch::from(Vec::from([update(0), update(1), update(2)])));
-    let Some(Turn::Walk(mut walk)) = ring.turn() else { panic!("expected a cursor") };
+    let Some(Turn::Cursor(mut walk)) = ring.turn() else { panic!("expected a cursor") };
     let place = walk.advance().unwrap();
     assert!(ring.fits(1) && !ring.fits(3), "one is left, but the ring still counts two");
     ring.walked(place);
@@ -270,9 +270,10 @@ fn cursor_exposes_a_slice_and_seeks_within_it() {
     let mut ring = Ring::new(Overflow::default());
     let update = |old| Notification::Updated { old: object("a", old), new: object("a", old + 1), cause: Cause::Watch };
     ring.push_batch(&Batch::from((0..6).map(update).collect::<Vec<_>>()));
-    let Some(Turn::Walk(mut walk)) = ring.turn() else { panic!("expected a cursor") };
+    let Some(Turn::Cursor(mut walk)) = ring.turn() else { panic!("expected a cursor") };
     let to = walk.reach(3);
-    let seen = |walk: &Walk<u64>, to| walk.stretch(to).iter().map(|delivered| **delivered.object()).collect::<Vec<_>>();
+    let seen =
+        |walk: &Cursor<u64>, to| walk.stretch(to).iter().map(|delivered| **delivered.object()).collect::<Vec<_>>();
     assert_eq!((seen(&walk, to), seen(&walk, walk.place())), (Vec::from([1, 2, 3, 4]), Vec::from([1])));
     walk.go_to(2);
     assert_eq!((**walk.current().object(), seen(&walk, to)), (3, Vec::from([3, 4])));

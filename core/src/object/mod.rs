@@ -59,8 +59,6 @@ pub use foreign::{Foreign, ForeignProtobuf};
 pub use identity::{Key, KeyError, KeyRef, Uid, UidRef, Version, VersionRef};
 pub(crate) use identity::{PLACEHOLDER_PREFIX, same_incarnation, stored_version};
 pub(crate) use json::repair_utf8;
-#[doc(hidden)]
-pub use meta::LossyObjectMeta as ObjectMeta;
 pub use meta::{Identity, LossyObjectMeta, Meta, OwnerRef, OwnerReference};
 pub use metadata::{ManagedFields, Metadata};
 pub use metadata_only::MetadataOnly;

@@ -23,7 +23,7 @@ fn deliver(
     drop(batch);
     let mut seen = 0;
     for ring in rings {
-        while let Some(Turn::Walk(mut walk)) = ring.turn() {
+        while let Some(Turn::Cursor(mut walk)) = ring.turn() {
             seen += usize::from(walk.current().old().is_some());
             while walk.advance().is_some() {
                 seen += usize::from(walk.current().old().is_some());

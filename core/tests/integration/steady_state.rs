@@ -141,7 +141,7 @@ impl World {
     /// Drains the ring as a handler does.
     fn walk(&mut self) {
         while let Some(turn) = self.ring.turn() {
-            let Turn::Walk(mut walk) = turn else { continue };
+            let Turn::Cursor(mut walk) = turn else { continue };
             self.delivered += 1;
             while walk.advance().is_some() {
                 self.delivered += 1;

@@ -1,6 +1,6 @@
 //! Compile-time guarantees: which types are `Send` and `Sync`, and which foreign types an informer can cache.
 
-use informer_core::controller::acked::{Acknowledged, Given};
+use informer_core::controller::acked::{Acknowledged, InFlight};
 use informer_core::controller::{
     Controller, Counts, Finished, Keys, Outcome, OwnerOf, OwnerScopeError, ReconcileError, Run,
 };
@@ -9,7 +9,7 @@ use informer_core::fifo::{Delta, DeltaFifo, Deltas, InOrderQueue};
 use informer_core::informer::registry::{Conflict, Fingerprint, Registry, Scope};
 use informer_core::informer::{HandlerId, Informer, InformerConfig, Input, Notice, Output, Stats};
 use informer_core::listener::filter::Filter;
-use informer_core::listener::last_delivered::Shown;
+use informer_core::listener::last_delivered::LastDelivered;
 use informer_core::listener::{Delivery, Notification, Ring};
 use informer_core::lister::{Detached, ListId, Lister, NamespaceLister, Page, PageToken, Selection, TokenError, View};
 use informer_core::object::{DecodeError, KeyError, OwnerReference, ParseResourceError};
@@ -65,7 +65,7 @@ fn every_public_type_may_cross_threads() {
     crosses_threads::<(Registry<Mine>, Scope, Fingerprint)>();
     crosses_threads::<(WorkQueue<Key>, QueueConfig, Ticket, Limiter, Bucket)>();
     crosses_threads::<(Controller, Run, Finished, Counts, Keys, Outcome, OwnerOf, ReconcileError)>();
-    crosses_threads::<(Filter<Mine>, Shown<Mine>, Acknowledged<Mine>, Given<Mine>)>();
+    crosses_threads::<(Filter<Mine>, LastDelivered<Mine>, Acknowledged<Mine>, InFlight<Mine>)>();
     crosses_threads::<(LabelSelector, FieldSelector)>();
     crosses_threads::<(Time, Clock, Deadline, Rng)>();
     crosses_threads::<(Body, FrameDecoder, ListDecoder, RawBatch, Request, Head, Status)>();

@@ -1,7 +1,9 @@
 //! kube-runtime's semantics, in paused time.
 
 use informer_kube::KubeControllerExt;
-use informer_tokio::{Controller, Factory, FedSpec, Feeder, Foreign, Informer, Key, Obj, Object, Outcome, Version};
+use informer_tokio::objects::{Foreign, Version};
+use informer_tokio::sources::{FedSpec, Feeder};
+use informer_tokio::{Controller, Factory, Informer, Key, Obj, Object, Outcome};
 use k8s_openapi::api::core::v1::{ConfigMap, Secret};
 use kube::runtime::controller::Action;
 use std::sync::{Arc, Mutex};

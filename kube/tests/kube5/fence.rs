@@ -3,7 +3,7 @@
 use crate::support::{Simulator, map};
 use http::{Request, Response};
 use informer_kube::FenceLayer;
-use informer_runtime::api::{RequestReport, RequestScope, with_scope};
+use informer_runtime::client::api::{RequestReport, RequestScope, with_scope};
 use informer_sim::Fault;
 use informer_tokio::prometheus_client::{encoding::text::encode, registry::Registry};
 use informer_tokio::{Client, LeaderElection, Manager, ManagerOptions};

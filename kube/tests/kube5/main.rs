@@ -6,6 +6,5 @@ mod differential;
 mod fence;
 mod own_writes;
 mod plan;
-mod released_paths;
 mod support;
 mod types;

@@ -12,9 +12,9 @@ use super::socket::Handle;
 use super::stream::Stream;
 use informer_core::wire::Head;
 use informer_runtime::__private::Cancellation;
-use informer_runtime::transport::error::Fault;
-use informer_runtime::transport::http1::{Exchange, Part};
-use informer_runtime::transport::request::{Outgoing, Unanswered};
+use informer_runtime::client::transport::error::Fault;
+use informer_runtime::client::transport::http1::{Exchange, Part};
+use informer_runtime::client::transport::request::{Outgoing, Unanswered};
 use std::io::{self, ErrorKind, Read, Write};
 use std::time::{Duration, Instant};
 
@@ -160,7 +160,7 @@ mod tests {
     use crate::transport::socket::Socket;
     use informer_core::Resource;
     use informer_runtime::Config;
-    use informer_runtime::api::ApiRequest;
+    use informer_runtime::client::api::ApiRequest;
     use std::os::unix::net::UnixStream;
     use std::thread;
 

@@ -12,15 +12,15 @@ use informer_core::wire::Head;
 use informer_runtime::__private::Cancellation;
 use informer_runtime::__private::version_check::with_encoding;
 use informer_runtime::Error;
-use informer_runtime::config::{Config, HttpVersion};
-use informer_runtime::sync::{Arc, deadline};
-use informer_runtime::transport::blocking_call::{Answered, Aside};
-use informer_runtime::transport::connect::dial_blocking;
-use informer_runtime::transport::error::Fault;
-use informer_runtime::transport::idle_pool::Idle;
-use informer_runtime::transport::request::Outgoing;
-use informer_runtime::transport::reuse::may_keep;
-use informer_runtime::transport::route::{Handshake, Route};
+use informer_runtime::base::sync::{Arc, deadline};
+use informer_runtime::client::config::{Config, HttpVersion};
+use informer_runtime::client::transport::blocking_call::{Answered, BlockingCalls};
+use informer_runtime::client::transport::connect::dial_blocking;
+use informer_runtime::client::transport::error::Fault;
+use informer_runtime::client::transport::idle_pool::Idle;
+use informer_runtime::client::transport::request::Outgoing;
+use informer_runtime::client::transport::reuse::may_keep;
+use informer_runtime::client::transport::route::{Handshake, Route};
 use socket::{Socket, is_deadline_passed};
 use std::io;
 use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
@@ -35,7 +35,7 @@ const CANCELLABLE_DIAL_TIMEOUT: Duration = Duration::from_secs(10);
 pub(crate) struct Transport {
     route: Route,
     idle: Idle<Wire>,
-    aside: Aside,
+    blocking_calls: BlockingCalls,
     resolved: Answered<Result<Vec<SocketAddr>, Arc<io::Error>>>,
 }
 
@@ -84,7 +84,12 @@ impl Transport {
     pub(crate) fn new(config: Config) -> Result<Self, Error> {
         config.check_http1("informer-blocking")?;
         let route = Route::new(config, HttpVersion::Http1)?;
-        Ok(Transport { route, idle: Idle::default(), aside: Aside::default(), resolved: Answered::default() })
+        Ok(Transport {
+            route,
+            idle: Idle::default(),
+            blocking_calls: BlockingCalls::default(),
+            resolved: Answered::default(),
+        })
     }
 
     pub(crate) fn config(&self) -> &Config {
@@ -198,7 +203,7 @@ impl Transport {
             return Ok(vec![SocketAddr::new(ip, port)]);
         }
         let timed_out = |why| Fault::refused(format_args!("{host:?} was not resolved in time{why}"));
-        let turn = self.aside.turn(by).ok_or_else(|| timed_out(": an earlier lookup is still running"))?;
+        let turn = self.blocking_calls.turn(by).ok_or_else(|| timed_out(": an earlier lookup is still running"))?;
         let name = host.to_string();
         let look_up = move || {
             let found = (name.as_str(), port).to_socket_addrs();
@@ -213,7 +218,8 @@ impl Transport {
         let place = path.display();
         let to = path.to_owned();
         let refused = |why: &dyn std::fmt::Display| Fault::refused(format_args!("cannot connect to {place}: {why}"));
-        let turn = self.aside.turn(by).ok_or_else(|| refused(&"an earlier attempt still waits for the server"))?;
+        let turn =
+            self.blocking_calls.turn(by).ok_or_else(|| refused(&"an earlier attempt still waits for the server"))?;
         match turn.call(by, move || std::os::unix::net::UnixStream::connect(to))? {
             Some(Ok(socket)) => Ok(Handle::Unix(socket.into())),
             Some(Err(error)) => Err(refused(&error).because(error)),

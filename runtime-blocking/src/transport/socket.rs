@@ -1,7 +1,7 @@
 //! [`Socket`]: a TCP or Unix socket whose reads and writes end at a deadline.
 
 use informer_runtime::__private::{CANCEL_POLL, Cancellation, unless_reset};
-use informer_runtime::transport::error::Fault;
+use informer_runtime::client::transport::error::Fault;
 use std::fmt;
 use std::io::{self, ErrorKind, Read, Write};
 use std::net::{Shutdown, TcpStream};

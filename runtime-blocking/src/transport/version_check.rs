@@ -2,9 +2,9 @@
 
 use super::Wire;
 use informer_runtime::__private::version_check::{MAX_RESPONSE_BYTES, RESPONSE_TIMEOUT, Turn, VersionRequest, turn};
-use informer_runtime::transport::error::Fault;
-use informer_runtime::transport::request::Outgoing;
-use informer_runtime::transport::route::Route;
+use informer_runtime::client::transport::error::Fault;
+use informer_runtime::client::transport::request::Outgoing;
+use informer_runtime::client::transport::route::Route;
 use std::time::Instant;
 
 /// Returns the request for the version if `outgoing` must send it. Waits if another list is sending it.

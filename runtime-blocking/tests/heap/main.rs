@@ -7,6 +7,10 @@ mod churn;
 mod heap;
 
 use heap::*;
+use informer_blocking::handlers::{HandlerOptions, Item, ItemOptions, Registration};
+use informer_blocking::monitoring::Phase;
+use informer_blocking::objects::{Uid, Version};
+use informer_blocking::sources::{Change, FedSpec};
 use informer_blocking::{self as adapter, *};
 use std::sync::mpsc;
 use std::thread;

@@ -2,7 +2,9 @@
 
 use crate::shared::captured::pods;
 use crate::support::{LONG, PanicsOnDrop};
-use informer_blocking::{Controller, HandlerOptions, Outcome, mapped};
+use informer_blocking::handlers::HandlerOptions;
+use informer_blocking::triggers::mapped;
+use informer_blocking::{Controller, Outcome};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 

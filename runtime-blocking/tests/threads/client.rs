@@ -1,5 +1,4 @@
 //! Requests for single objects: connection reuse, name validation and response framing.
-#![allow(deprecated)] // these tests also cover the verbs of `Client`
 
 use crate::support::*;
 use informer_blocking::{DeleteOptions, Key};
@@ -16,7 +15,7 @@ fn requests_share_a_connection() {
     let script = Script::start(|_| missing("m"));
     let client = client_of(&script.url());
     for _ in 0..5 {
-        assert!(client.get::<ConfigMap>(&Key::new("ns", "m")).unwrap_err().is_not_found());
+        assert!(client.api::<ConfigMap>().get(&Key::new("ns", "m")).unwrap_err().is_not_found());
     }
     assert_eq!((script.connections(), script.requests().len()), (1, 5));
 }
@@ -28,15 +27,15 @@ fn object_name_cannot_address_another_object_or_a_collection() {
     for name in ["", "..", "a/b"] {
         let key = Key::new("ns", name);
         let errors = [
-            client.get::<ConfigMap>(&key).unwrap_err(),
-            client.delete::<ConfigMap>(&key, DeleteOptions::default()).unwrap_err(),
+            client.api::<ConfigMap>().get(&key).unwrap_err(),
+            client.api::<ConfigMap>().delete(&key, DeleteOptions::default()).unwrap_err(),
         ];
         for error in errors {
             assert!(error.to_string().contains("nothing was sent"), "{error}");
         }
     }
     assert!(script.requests().is_empty());
-    assert!(client.get::<ConfigMap>(&Key::new("ns", "a\r\nx: y?#")).unwrap_err().is_not_found());
+    assert!(client.api::<ConfigMap>().get(&Key::new("ns", "a\r\nx: y?#")).unwrap_err().is_not_found());
     let head = script.requests().remove(0);
     assert!(head.starts_with("GET /api/v1/namespaces/ns/configmaps/a%0D%0Ax:%20y%3F%23 HTTP/1.1\r\n"), "{head}");
 }
@@ -59,6 +58,6 @@ fn response_is_read_in_every_framing() {
     let script = Script::start(move |_| Reply::Raw(framings[requests.fetch_add(1, Ordering::SeqCst)].clone()));
     let client = client_of(&script.url());
     for _ in 0..count {
-        assert_eq!(client.get::<ConfigMap>(&Key::new("ns", "m")).unwrap().text(), "1");
+        assert_eq!(client.api::<ConfigMap>().get(&Key::new("ns", "m")).unwrap().text(), "1");
     }
 }

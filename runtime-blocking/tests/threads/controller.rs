@@ -2,10 +2,10 @@
 
 use crate::support::*;
 use informer_blocking::core::queue::Limiter;
-use informer_blocking::runtime::sync::{Mutex, Signal};
-use informer_blocking::{
-    Controller, Error, Factory, FactoryOptions, Observed, Outcome, ReconcileError, resource_version_changed,
-};
+use informer_blocking::monitoring::Observed;
+use informer_blocking::triggers::resource_version_changed;
+use informer_blocking::{Controller, Error, Factory, FactoryOptions, Outcome, ReconcileError};
+use informer_runtime::base::sync::{Mutex, Signal};
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, mpsc};

@@ -4,9 +4,10 @@ pub(crate) use informer_blocking as adapter;
 
 use crate::support::source::SourceScript;
 use crate::support::{ConfigMap, LONG};
-use adapter::{
-    Client, Config, Error, Events, Factory, Key, ListerWatcher, Registration, SourceError, SourceEvent, Version,
-};
+use adapter::handlers::Registration;
+use adapter::objects::Version;
+use adapter::sources::{SourceError, SourceEvent};
+use adapter::{Client, Config, Error, Events, Factory, Key, ListerWatcher};
 use std::sync::Mutex;
 use std::sync::mpsc::{self, Receiver, Sender, channel};
 use std::time::Duration;

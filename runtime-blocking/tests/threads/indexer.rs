@@ -1,6 +1,6 @@
 //! The standalone indexer.
 
-use informer_blocking::Indexer;
+use informer_blocking::caching::Indexer;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 type Row = (&'static str, u32);

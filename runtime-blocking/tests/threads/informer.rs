@@ -3,10 +3,10 @@
 use crate::support::*;
 use informer_blocking::core::informer::Notice;
 use informer_blocking::core::reflector::ListStrategy;
-use informer_blocking::runtime::config::TokenCell;
-use informer_blocking::{
-    Client, Config, DynamicObject, Factory, FactoryOptions, HandlerOptions, Notification, Object, Observed, Overflow,
-};
+use informer_blocking::handlers::{HandlerOptions, Overflow};
+use informer_blocking::monitoring::Observed;
+use informer_blocking::{Client, Config, DynamicObject, Factory, FactoryOptions, Notification, Object};
+use informer_runtime::client::config::TokenCell;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, mpsc};
 

@@ -1,10 +1,11 @@
 //! The manager's start and stop order, and leader election.
 
 use crate::support::*;
+use informer_blocking::caching::InformerDefaults;
 use informer_blocking::core::leader::End;
 use informer_blocking::prelude::*;
-use informer_blocking::runtime::leader::LEASES;
-use informer_blocking::{InformerDefaults, ManagerError, StopReason};
+use informer_blocking::{ManagerError, StopReason};
+use informer_runtime::operators::leader::LEASES;
 use informer_sim::Served;
 use serde_json::{Value, json};
 use std::sync::Arc;

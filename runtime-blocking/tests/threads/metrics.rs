@@ -1,9 +1,11 @@
 //! Metrics without a manager.
 
 use crate::support::*;
+use informer_blocking::handlers::{HandlerOptions, Overflow};
 use informer_blocking::monitoring::MetricsCollector;
 use informer_blocking::prometheus_client::{encoding::text::encode, registry::Registry};
-use informer_blocking::{Controller, HandlerOptions, Outcome, Overflow, WorkQueue};
+use informer_blocking::queues::WorkQueue;
+use informer_blocking::{Controller, Outcome};
 use std::sync::{Mutex, mpsc};
 use test_support::sample;
 

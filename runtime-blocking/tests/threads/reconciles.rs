@@ -12,8 +12,8 @@ fn retry_after_limits_twenty_keys_to_one_request_per_worker() {
     let server = Script::start(move |_| Reply::Raw(response.into()));
     let api = client_of(&server.url()).api::<ConfigMap>();
     let factory = Factory::offline();
-    let (informer, feeder) = factory.fed(adapter::FedSpec::<ConfigMap>::new()).unwrap();
-    feeder.list([], adapter::Version::new("1")).unwrap();
+    let (informer, feeder) = factory.fed(adapter::sources::FedSpec::<ConfigMap>::new()).unwrap();
+    feeder.list([], adapter::objects::Version::new("1")).unwrap();
     let running = Controller::new(informer).start(move |key, _| {
         api.merge_patch(&key, &serde_json::json!({}))?;
         Ok(Outcome::done())

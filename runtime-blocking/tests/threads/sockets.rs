@@ -1,8 +1,8 @@
 //! HTTP versions and name resolution on the blocking adapter.
 
 use crate::support::*;
-use informer_blocking::runtime::config::HttpVersion;
 use informer_blocking::{Client, Config, Key};
+use informer_runtime::client::config::HttpVersion;
 
 #[test]
 fn http2_is_rejected_with_a_hint_and_auto_means_http1() {

@@ -3,7 +3,7 @@
 use crate::support::tls::*;
 use crate::support::*;
 use informer_blocking::{Client, Config, Key};
-use informer_runtime::transport::http1::SMALL_BUFFER;
+use informer_runtime::client::transport::http1::SMALL_BUFFER;
 use rustls::{ServerConnection, StreamOwned};
 use std::io::{Read, Write};
 use std::net::SocketAddr;

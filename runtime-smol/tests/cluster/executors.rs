@@ -1,7 +1,8 @@
 //! Where a factory's tasks run.
 
 use crate::support::*;
-use informer_smol::{Client, Config, Controller, Error, Factory, HttpVersion, Outcome};
+use informer_smol::connection::HttpVersion;
+use informer_smol::{Client, Config, Controller, Error, Factory, Outcome};
 use std::sync::{Arc, mpsc};
 use std::thread;
 
@@ -23,7 +24,7 @@ fn reconciling_thread(start: impl FnOnce(&Factory)) -> String {
 
 fn blocking_wait_is_refused() -> bool {
     let factory = Factory::offline();
-    let (maps, _) = factory.fed(informer_smol::FedSpec::<ConfigMap>::new()).unwrap();
+    let (maps, _) = factory.fed(informer_smol::sources::FedSpec::<ConfigMap>::new()).unwrap();
     matches!(maps.handle(|_| {}).wait_synced(Default::default()), Err(Error::WouldDeadlock { .. }))
 }
 

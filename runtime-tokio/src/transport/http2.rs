@@ -27,12 +27,12 @@ use h2::client::{self, SendRequest};
 use h2::{Ping, PingPong, Reason, RecvStream};
 use http::Version;
 use informer_runtime::__private::open_streams;
-use informer_runtime::config::{Config, Pings};
-use informer_runtime::factory::{Life, Lives};
-use informer_runtime::sync::{Arc, Mutex, deadline};
-use informer_runtime::transport::request as outgoing;
-use informer_runtime::transport::stream_limit::{self as streams, Streams};
-use informer_runtime::transport::tls;
+use informer_runtime::base::sync::{Arc, Mutex, deadline};
+use informer_runtime::client::config::{Config, Pings};
+use informer_runtime::client::transport::request as outgoing;
+use informer_runtime::client::transport::stream_limit::{self as streams, Streams};
+use informer_runtime::client::transport::tls;
+use informer_runtime::informers::factory::{WaitGroup, WaitGroupGuard};
 use std::future::{Future, poll_fn};
 use std::io::{self, IoSlice};
 use std::pin::{Pin, pin};
@@ -62,14 +62,14 @@ pub(crate) struct Connection {
     streams: Streams,
     reads: ReadSwitch,
     /// The wait group of the connection's task.
-    wait_group: Arc<Lives>,
+    wait_group: Arc<WaitGroup>,
 }
 
 /// A retired connection. It accepts no new streams, and its socket closes after the last one.
 #[derive(Clone)]
 pub(crate) struct Closing {
     streams: Streams,
-    wait_group: Arc<Lives>,
+    wait_group: Arc<WaitGroup>,
 }
 
 /// A reservation of one stream within the connection's limit.
@@ -118,7 +118,7 @@ pub(super) async fn open(socket: TokioSocket, config: Pings, window: u32) -> Res
     })
     .await?;
     let streams = Streams::default();
-    let wait_group = Arc::new(Lives::default());
+    let wait_group = Arc::new(WaitGroup::default());
     let pings = io.ping_pong().expect("ping_pong() is called once");
     let silence = keep_alive(pings, config, last_read, streams.clone());
     tokio::spawn(run(wait_group.enter(), streams.clone(), io, silence));
@@ -126,7 +126,7 @@ pub(super) async fn open(socket: TokioSocket, config: Pings, window: u32) -> Res
 }
 
 /// The task of a connection. It owns the socket, which closes however the task ends.
-async fn run<L>(wait_guard: Life, streams: Streams, io: L, silence: impl Future<Output = &'static str>)
+async fn run<L>(wait_guard: WaitGroupGuard, streams: Streams, io: L, silence: impl Future<Output = &'static str>)
 where
     L: Future<Output = Result<(), h2::Error>>,
 {
@@ -354,7 +354,7 @@ mod tests {
     use http::Response;
     use informer_core::{Key, Resource};
     use informer_runtime::Config;
-    use informer_runtime::api::ApiRequest;
+    use informer_runtime::client::api::ApiRequest;
     use std::time::Duration;
     use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, duplex};
     use tokio::time::timeout;

@@ -26,7 +26,7 @@
 //!    └──────resume───────┴────────────────────────────┘
 //! ```
 
-use informer_runtime::sync::{Arc, Mutex};
+use informer_runtime::base::sync::{Arc, Mutex};
 use std::io::{self, Write};
 use std::mem;
 use std::pin::Pin;

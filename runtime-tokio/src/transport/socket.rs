@@ -3,9 +3,9 @@
 use super::pause::{PausableTcp, ReadSwitch};
 use super::plain_writes::PlainWrites;
 use informer_runtime::__private::configure_tcp_with_pings;
-use informer_runtime::config::{ALPN_HTTP2, Pings};
-use informer_runtime::executor::{Executor, Network, Socket};
-use informer_runtime::transport::route::TlsHandshake;
+use informer_runtime::adapters::executor::{Executor, Network, Socket};
+use informer_runtime::client::config::{ALPN_HTTP2, Pings};
+use informer_runtime::client::transport::route::TlsHandshake;
 use std::future::poll_fn;
 use std::io;
 use std::net::SocketAddr;

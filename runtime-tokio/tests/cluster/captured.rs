@@ -2,7 +2,9 @@
 
 use crate::shared::captured::pods;
 use crate::support::PanicsOnDrop;
-use informer_tokio::{Controller, DynamicObject, HandlerOptions, Informer, Outcome, RunningController, mapped};
+use informer_tokio::handlers::HandlerOptions;
+use informer_tokio::triggers::mapped;
+use informer_tokio::{Controller, DynamicObject, Informer, Outcome, RunningController};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 

@@ -1,5 +1,4 @@
 //! The async client: large objects, runtimes that end, and connection errors.
-#![allow(deprecated)] // these tests also cover the verbs of `Client`
 
 use crate::support::*;
 use informer_tokio::{Client, Config, DeleteOptions, DynamicObject, Key, Obj, Object, ReconcileError, Resource};
@@ -10,8 +9,8 @@ async fn object_larger_than_any_buffer_round_trips() {
     let served = serve();
     let client = client(&served);
     let value = "x".repeat(900_000);
-    client.create("web", &ConfigMap::new("large", &value)).await.unwrap();
-    assert!(client.get::<ConfigMap>(&Key::new("web", "large")).await.unwrap().text() == value);
+    client.api::<ConfigMap>().create("web", &ConfigMap::new("large", &value)).await.unwrap();
+    assert!(client.api::<ConfigMap>().get(&Key::new("web", "large")).await.unwrap().text() == value);
 }
 
 #[test]
@@ -21,12 +20,12 @@ fn client_outlives_the_runtime_of_its_idle_connections() {
     let client = client(&served);
     for _ in 0..2 {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-        let read = runtime.block_on(client.get::<ConfigMap>(&Key::new("web", "a")));
+        let read = runtime.block_on(client.api::<ConfigMap>().get(&Key::new("web", "a")));
         assert_eq!(read.unwrap().text(), "1");
     }
     // A write is never resent, so it must not be given a connection whose runtime has been dropped.
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-    runtime.block_on(client.create("web", &ConfigMap::new("b", "1"))).unwrap();
+    runtime.block_on(client.api::<ConfigMap>().create("web", &ConfigMap::new("b", "1"))).unwrap();
 }
 
 #[tokio::test]
@@ -40,7 +39,7 @@ async fn dynamic_api_creates_a_cluster_scoped_object() {
 #[tokio::test]
 async fn refused_connection_names_the_address() {
     let url = closed_port();
-    let error = client_of(&url).get::<ConfigMap>(&Key::new("web", "a")).await.unwrap_err();
+    let error = client_of(&url).api::<ConfigMap>().get(&Key::new("web", "a")).await.unwrap_err();
     assert!(error.is_not_sent() && !error.is_outcome_unknown(), "{error}");
     assert!(error.to_string().contains(&format!("cannot connect to {}", &url["http://".len()..])), "{error}");
 }

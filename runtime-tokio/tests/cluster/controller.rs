@@ -3,9 +3,11 @@
 use crate::shared::controller::put_widget;
 use crate::support::*;
 use informer_core::queue::Limiter;
+use informer_tokio::monitoring::Observed;
+use informer_tokio::triggers::{generation_changed, mapped};
 use informer_tokio::{
-    Controller, DeleteOptions, Factory, FactoryOptions, Key, LabelSelector, Notification, Object, Observed, Outcome,
-    ReconcileError, generation_changed, mapped,
+    Controller, DeleteOptions, Factory, FactoryOptions, Key, LabelSelector, Notification, Object, Outcome,
+    ReconcileError,
 };
 use serde_json::json;
 use std::collections::BTreeSet;

@@ -2,10 +2,11 @@
 
 use crate::shared::faults::serve_with_token;
 use crate::support::*;
-use informer_runtime::config::TokenCell;
-use informer_runtime::factory::FactoryOptions as Options;
+use informer_runtime::client::config::TokenCell;
+use informer_runtime::informers::factory::FactoryOptions as Options;
 use informer_tokio::core::reflector::ListStrategy;
-use informer_tokio::{Client, Config, Factory, InformerSpec, Observed};
+use informer_tokio::monitoring::Observed;
+use informer_tokio::{Client, Config, Factory, InformerSpec};
 use std::sync::Arc;
 
 const LIST: &str = r#"{"kind":"ConfigMapList","apiVersion":"v1","metadata":{"resourceVersion":"5"},"items":[{"metadata":

@@ -2,7 +2,10 @@
 
 use crate::shared::fed::{light, lights};
 use crate::support::LONG;
-use informer_tokio::{Change, Factory, HandlerOptions, Overflow, Refusal, Version};
+use informer_tokio::Factory;
+use informer_tokio::handlers::{HandlerOptions, Overflow};
+use informer_tokio::objects::Version;
+use informer_tokio::sources::{Change, Refusal};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 
 async fn next(events: &mut UnboundedReceiver<String>) -> String {

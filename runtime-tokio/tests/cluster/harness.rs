@@ -4,10 +4,10 @@ pub(crate) use informer_tokio as adapter;
 
 use crate::shared::support::source::SourceScript;
 use crate::shared::support::{ConfigMap, eventually};
-use adapter::{
-    AsyncListerWatcher, Client, Config, Error, EventStream, Factory, Key, Registration, SourceError, SourceEvent,
-    Version,
-};
+use adapter::handlers::Registration;
+use adapter::objects::Version;
+use adapter::sources::{SourceError, SourceEvent};
+use adapter::{AsyncListerWatcher, Client, Config, Error, EventStream, Factory, Key};
 use futures_core::Stream;
 use std::pin::{Pin, pin};
 use std::task::{Context, Poll, Waker};

@@ -4,12 +4,13 @@ use crate::front::*;
 use crate::support::tls::authority;
 use crate::support::*;
 use h2::Reason;
-use informer_runtime::config::{HttpVersion, Pings};
-use informer_runtime::factory::FactoryOptions;
+use informer_runtime::client::config::{HttpVersion, Pings};
+use informer_runtime::informers::factory::FactoryOptions;
 use informer_sim::Served;
 use informer_tokio::core::informer::Notice;
 use informer_tokio::core::reflector::ListStrategy;
-use informer_tokio::{Client, Config, Factory, Key, Observed};
+use informer_tokio::monitoring::Observed;
+use informer_tokio::{Client, Config, Factory, Key};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -419,7 +420,8 @@ async fn watches_share_a_connection_again_after_each_suspend() {
     }
     factory.start();
     for _ in 0..2 {
-        let is_watching = || factory.health().informers.iter().all(|it| it.phase == informer_tokio::Phase::Watching);
+        let is_watching =
+            || factory.health().informers.iter().all(|it| it.phase == informer_tokio::monitoring::Phase::Watching);
         eventually("all are watching", is_watching).await;
         let before = seen.connections_of("watch=true");
         suspends.fetch_add(1, Ordering::SeqCst);

@@ -2,7 +2,9 @@
 
 use crate::support::*;
 use informer_sim::Config as SimConfig;
-use informer_tokio::{DynamicObject, Error, Factory, FactoryOptions, HandlerOptions, InformerSpec, Observed, Resource};
+use informer_tokio::handlers::HandlerOptions;
+use informer_tokio::monitoring::Observed;
+use informer_tokio::{DynamicObject, Error, Factory, FactoryOptions, InformerSpec, Resource};
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
 

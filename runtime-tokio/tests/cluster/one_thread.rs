@@ -1,8 +1,10 @@
 //! On one thread, as under a CPU limit, a loop with slow steps lets other tasks run. The clock is paused, and each step moves it.
 
 use crate::shared::support::warnings_with;
+use informer_tokio::handlers::{HandlerOptions, Overflow};
+use informer_tokio::objects::Version;
 use informer_tokio::prelude::*;
-use informer_tokio::{Change, FedSpec, Feeder, HandlerOptions, Overflow, Version};
+use informer_tokio::sources::{Change, FedSpec, Feeder};
 use serde_json::json;
 use std::pin::{Pin, pin};
 use std::sync::Arc;

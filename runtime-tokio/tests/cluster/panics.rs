@@ -1,9 +1,11 @@
 //! Panics in user callbacks.
 
-use informer_tokio::runtime::observe::HandlerCall;
-use informer_tokio::{
-    DynamicObject, Factory, FactoryOptions, FedSpec, HandlerOptions, ItemOptions, Observed, Registration, Version,
-};
+use informer_runtime::base::observe::HandlerCall;
+use informer_tokio::handlers::{HandlerOptions, ItemOptions, Registration};
+use informer_tokio::monitoring::Observed;
+use informer_tokio::objects::Version;
+use informer_tokio::sources::FedSpec;
+use informer_tokio::{DynamicObject, Factory, FactoryOptions};
 use std::panic::resume_unwind;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;

@@ -3,9 +3,15 @@
 //! A paused clock advances to the next timer only when every task is waiting. Reaching an instant therefore shows that
 //! no task spins before it. The tests compare only instants of that clock, never real time.
 
+use informer_runtime::operators::controller::GATE_PATIENCE;
+use informer_tokio::handlers::HandlerOptions;
+use informer_tokio::monitoring::Observed;
+use informer_tokio::objects::Version;
+use informer_tokio::sources::{Change, FedSpec, Feeder};
+use informer_tokio::triggers::mapped;
 use informer_tokio::{
-    Change, Client, Config, Controller, DynamicObject, Factory, FactoryOptions, FedSpec, Feeder, GATE_PATIENCE,
-    HandlerOptions, Informer, Key, Obj, Object, Observed, Outcome, Resource, RunningController, Version, mapped,
+    Client, Config, Controller, DynamicObject, Factory, FactoryOptions, Informer, Key, Obj, Object, Outcome, Resource,
+    RunningController,
 };
 use informer_tokio::{End, Manager, ManagerOptions};
 use std::future::{pending, ready};

@@ -2,7 +2,7 @@
 
 use crate::front::{Setup, front};
 use crate::shared::support::*;
-use informer_runtime::config::HttpVersion;
+use informer_runtime::client::config::HttpVersion;
 use informer_tokio::{Client, Config, Factory, Key};
 use std::net::{Shutdown, TcpStream};
 use std::sync::mpsc;

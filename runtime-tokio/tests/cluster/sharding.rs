@@ -1,10 +1,11 @@
 //! Sharded controllers. The simulated server ignores shard selectors, so the client filters.
 
 use crate::support::*;
+use informer_runtime::operators::leader::LEASES;
 use informer_sim::Served;
+use informer_tokio::ManagerError;
 use informer_tokio::prelude::*;
-use informer_tokio::runtime::leader::LEASES;
-use informer_tokio::{ManagerError, itself};
+use informer_tokio::triggers::itself;
 use serde_json::{Value, json};
 use std::sync::{Arc, Mutex};
 use test_support::asynchronous::Replica;

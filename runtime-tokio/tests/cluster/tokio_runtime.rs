@@ -1,9 +1,10 @@
 //! Behaviour inside, outside and after a tokio runtime, and in one that lacks a driver.
 
 use crate::support::*;
-use informer_tokio::{
-    Client, Config, DynamicObject, Factory, FactoryOptions, Failure, FedSpec, Notice, Observed, Resource, Version,
-};
+use informer_tokio::monitoring::{Failure, Notice, Observed};
+use informer_tokio::objects::Version;
+use informer_tokio::sources::FedSpec;
+use informer_tokio::{Client, Config, DynamicObject, Factory, FactoryOptions, Resource};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,6 +1,7 @@
 //! Compile-time checks that the async adapter's streams and futures can cross threads.
 
-use informer_tokio::{DynamicObject, EventStream, Factory, ItemStream, Registration};
+use informer_tokio::handlers::Registration;
+use informer_tokio::{DynamicObject, EventStream, Factory, ItemStream};
 use std::time::Duration;
 
 fn may_be_spawned<F: Future + Send>(_: impl FnOnce() -> F) {}

@@ -2,10 +2,11 @@
 
 use crate::support::LONG;
 use crate::support::{ConfigMap, Log, eventually, factory, put, serve};
-use informer_tokio::runtime::informer::ForAdapters;
-use informer_tokio::{
-    Controller, DynamicObject, Error, Factory, FedSpec, Obj, Object, Outcome, Resource, Seen, Version,
-};
+use informer_runtime::informers::informer::ForAdapters;
+use informer_tokio::caching::Seen;
+use informer_tokio::objects::Version;
+use informer_tokio::sources::FedSpec;
+use informer_tokio::{Controller, DynamicObject, Error, Factory, Obj, Object, Outcome, Resource};
 use std::time::Duration;
 
 #[tokio::test]

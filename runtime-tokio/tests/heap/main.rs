@@ -7,6 +7,10 @@ mod churn;
 mod heap;
 
 use heap::*;
+use informer_tokio::handlers::{HandlerOptions, ItemOptions, Registration};
+use informer_tokio::monitoring::Phase;
+use informer_tokio::objects::{Uid, Version};
+use informer_tokio::sources::{Change, FedSpec};
 use informer_tokio::{self as adapter, *};
 use std::time::Duration;
 use test_support::asynchronous;

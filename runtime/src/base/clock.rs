@@ -1,6 +1,6 @@
 //! The clocks and the random seed that drivers pass to the core.
 
-use crate::sync::Arc;
+use crate::base::sync::Arc;
 use informer_core::time::{Deadline, Time};
 use std::collections::hash_map::RandomState;
 use std::hash::BuildHasher;

@@ -1,14 +1,14 @@
 //! What `informer-testkit` needs from a factory.
 
-use crate::config::Config;
-use crate::error::Error;
-use crate::factory::FactoryCore;
-use crate::factory::supervisor::{ManagerStatus, is_sharded};
-use crate::informer::AnyCache;
-pub use crate::informer::probe::Progress;
-use crate::informer::probe::Reply;
-use crate::sync::Arc;
-use crate::sync::atomic::Ordering;
+use crate::base::error::Error;
+use crate::base::sync::Arc;
+use crate::base::sync::atomic::Ordering;
+use crate::client::config::Config;
+use crate::informers::factory::FactoryCore;
+use crate::informers::factory::supervisor::{ManagerStatus, is_sharded};
+use crate::informers::informer::AnyCache;
+pub use crate::informers::informer::probe::Progress;
+use crate::informers::informer::probe::Reply;
 use informer_core::informer::registry::Scope;
 use informer_core::time::Time;
 use informer_core::{Key, Version};
@@ -114,7 +114,9 @@ impl Probe {
 
     /// False if the informer's filter rejects the object that `json` returns.
     pub fn keeps(&self, json: impl FnOnce() -> String) -> bool {
-        self.cache.filter().is_none_or(|it| crate::guard::call(|| it.keeps_json(json().as_bytes())).unwrap_or(true))
+        self.cache
+            .filter()
+            .is_none_or(|it| crate::base::guard::call(|| it.keeps_json(json().as_bytes())).unwrap_or(true))
     }
 
     /// The newest version that the cache has received of each key.

@@ -1,6 +1,7 @@
 //! What a stop and a drain do with the notifications that a handler has not processed.
 
-use super::adapter::{HandlerOptions, Informer, ItemOptions, Manager, ManagerOptions, Registration};
+use super::adapter::handlers::{HandlerOptions, ItemOptions, Registration};
+use super::adapter::{Informer, Manager, ManagerOptions};
 use super::stop::assert_stops;
 use super::*;
 use informer_sim::Served;

@@ -1,6 +1,7 @@
 //! A stop is not complete until the values that callbacks captured have been dropped.
 
-use super::adapter::{FedSpec, Feeder, Informer};
+use super::adapter::Informer;
+use super::adapter::sources::{FedSpec, Feeder};
 use super::*;
 
 pub(crate) fn pods() -> (Factory, Informer<DynamicObject>, Feeder<DynamicObject>) {

@@ -1,7 +1,8 @@
 //! Reads and writes of single objects.
-#![allow(deprecated)] // these tests also cover the verbs of `Client`
 
-use super::adapter::{Api, DeleteOptions, ListOptions, Preconditions, PropagationPolicy, Uid};
+use super::adapter::objects::Uid;
+use super::adapter::requests::{Preconditions, PropagationPolicy};
+use super::adapter::{Api, DeleteOptions, ListOptions};
 use super::mock_server::MockServer;
 use super::*;
 use serde_json::{Value, json};
@@ -12,29 +13,30 @@ fn object_is_created_read_updated_patched_and_deleted() {
         let served = serve();
         let client = client(&served);
         let key = Key::new("ns", "m");
-        let created = block_on(client.create("ns", &ConfigMap::new("m", "1"))).unwrap();
+        let created = block_on(client.api::<ConfigMap>().create("ns", &ConfigMap::new("m", "1"))).unwrap();
         assert_eq!(created.text(), "1");
         assert!(!created.metadata.uid.is_empty() && created.metadata.namespace == "ns");
-        assert!(block_on(client.create("ns", &ConfigMap::new("m", "1"))).unwrap_err().is_conflict());
+        assert!(block_on(client.api::<ConfigMap>().create("ns", &ConfigMap::new("m", "1"))).unwrap_err().is_conflict());
 
-        let mut changed = block_on(client.get::<ConfigMap>(&key)).unwrap();
+        let mut changed = block_on(client.api::<ConfigMap>().get(&key)).unwrap();
         changed.data.insert("v".into(), "2".into());
-        let updated = block_on(client.update(&key, &changed)).unwrap();
+        let updated = block_on(client.api::<ConfigMap>().update(&key, &changed)).unwrap();
         assert_eq!(updated.text(), "2");
-        let stale = block_on(client.update(&key, &changed)).unwrap_err();
+        let stale = block_on(client.api::<ConfigMap>().update(&key, &changed)).unwrap_err();
         assert!(stale.is_conflict() && stale.to_string().contains("409"), "{stale}");
 
-        let patched = block_on(client.merge_patch::<ConfigMap>(&key, &json!({"data": {"v": "3", "w": "4"}}))).unwrap();
+        let patched =
+            block_on(client.api::<ConfigMap>().merge_patch(&key, &json!({"data": {"v": "3", "w": "4"}}))).unwrap();
         assert_eq!((patched.text(), patched.data.len()), ("3", 2));
 
         let with_uid = |uid: &str| Preconditions { uid: Some(uid.into()), resource_version: None };
-        assert!(block_on(client.delete::<ConfigMap>(&key, &with_uid("another"))).unwrap_err().is_conflict());
-        let gone = block_on(client.delete::<ConfigMap>(&key, &with_uid(&created.metadata.uid))).unwrap();
+        assert!(block_on(client.api::<ConfigMap>().delete(&key, &with_uid("another"))).unwrap_err().is_conflict());
+        let gone = block_on(client.api::<ConfigMap>().delete(&key, &with_uid(&created.metadata.uid))).unwrap();
         assert!(gone.is_gone() && gone.object().is_none(), "deleting a ConfigMap returns a Status");
         assert_eq!(gone.uid(), Some(&Uid::new(&created.metadata.uid)));
-        let gone = block_on(client.get::<ConfigMap>(&key)).unwrap_err();
+        let gone = block_on(client.api::<ConfigMap>().get(&key)).unwrap_err();
         assert!(gone.is_not_found() && gone.to_string().contains("\"m\" not found"), "{gone}");
-        assert!(block_on(client.delete::<ConfigMap>(&key, DeleteOptions::default())).unwrap_err().is_not_found());
+        assert!(block_on(client.api::<ConfigMap>().delete(&key, DeleteOptions::default())).unwrap_err().is_not_found());
     });
 }
 
@@ -130,12 +132,12 @@ fn status_is_written_through_its_subresource() {
         let client = client(&served);
         let key = Key::new("web", "w");
         let new: Widget = serde_json::from_value(json!({"metadata": {"name": "w"}})).unwrap();
-        let mut widget = block_on(client.create("web", &new)).unwrap();
+        let mut widget = block_on(client.api::<Widget>().create("web", &new)).unwrap();
         widget.status = json!({"phase": "Ready", "ready": 1});
-        let updated = block_on(client.update_status(&key, &widget)).unwrap();
+        let updated = block_on(client.api::<Widget>().update_status(&key, &widget)).unwrap();
         assert_eq!(updated.status, widget.status);
         let patched =
-            block_on(client.merge_patch_status::<Widget>(&key, &json!({"status": {"phase": "Gone", "more": 2}})))
+            block_on(client.api::<Widget>().merge_patch_status(&key, &json!({"status": {"phase": "Gone", "more": 2}})))
                 .unwrap();
         assert_eq!(patched.status, json!({"phase": "Gone", "ready": 1, "more": 2}));
         assert_eq!(patched.metadata().generation, widget.metadata().generation);
@@ -150,7 +152,7 @@ fn request_without_a_response_times_out() {
         let script = Script::start(|_| Reply::Silence);
         let client = client_of(&script.url()).timeout(Duration::from_millis(200));
         let started = std::time::Instant::now();
-        let error = block_on(client.get::<ConfigMap>(&Key::new("web", "a"))).unwrap_err();
+        let error = block_on(client.api::<ConfigMap>().get(&Key::new("web", "a"))).unwrap_err();
         assert!(started.elapsed() < LONG);
         assert!(matches!(error, Error::Transport { .. }), "{error}");
         assert_eq!(error.to_string(), "GET /api/v1/namespaces/web/configmaps/a: no response within 200ms");
@@ -172,8 +174,8 @@ fn read_that_times_out_on_a_reused_connection_reports_no_response() {
         let client = client_of(&script.url());
         let impatient = client.clone().timeout(Duration::from_millis(200));
         for name in ["silent", "unfinished"] {
-            block_on(client.get::<ConfigMap>(&Key::new("web", "a"))).unwrap();
-            let error = block_on(impatient.get::<ConfigMap>(&Key::new("web", name))).unwrap_err();
+            block_on(client.api::<ConfigMap>().get(&Key::new("web", "a"))).unwrap();
+            let error = block_on(impatient.api::<ConfigMap>().get(&Key::new("web", name))).unwrap_err();
             let request = format!("GET /api/v1/namespaces/web/configmaps/{name}");
             assert_eq!(error.to_string(), format!("{request}: no response within 200ms"));
         }

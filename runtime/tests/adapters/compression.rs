@@ -2,8 +2,8 @@
 
 use super::mock_server::{MockServer, Request};
 use super::*;
-use adapter::ListStrategy;
-use informer_runtime::config::HttpVersion;
+use adapter::caching::ListStrategy;
+use informer_runtime::client::config::HttpVersion;
 use serde_json::{Value, json};
 
 const INFORMERS: usize = 5;

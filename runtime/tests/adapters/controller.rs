@@ -1,6 +1,7 @@
 //! A controller that owns children, end to end.
 
-use super::adapter::{DeleteOptions, generation_changed};
+use super::adapter::DeleteOptions;
+use super::adapter::triggers::generation_changed;
 use super::*;
 use serde_json::json;
 

@@ -1,11 +1,13 @@
 //! Deletions where saved state, overflow and quarantine meet. `runtime/tests/drive/copies` combines them at random.
 
-use super::adapter::{Informer, ItemOptions, Lookup, Overflow, Saved};
+use super::adapter::caching::Saved;
+use super::adapter::handlers::{ItemOptions, Overflow};
+use super::adapter::{Informer, Lookup};
 use super::backlog::blocked_handler;
 use super::saving::{BRIEFLY, delete_from_cache, next_run, saving_informer, saving_spec};
 use super::*;
 use informer_core::object::DecodeError;
-use informer_runtime::events::acked::{Item, ItemSource, NextItem};
+use informer_runtime::informers::events::acked::{Item, ItemSource, NextItem};
 use informer_sim::Served;
 
 pub(super) fn put_in_cache(served: &Served, maps: &Informer<ConfigMap>, key: &str, value: &str) {

@@ -1,10 +1,10 @@
 //! Server restarts, rejected requests, request hooks and system suspends.
 
-use super::adapter::ListStrategy;
+use super::adapter::caching::ListStrategy;
 use super::stop::assert_stops;
 use super::*;
 use informer_core::wire::Verb;
-use informer_runtime::config::TokenSource;
+use informer_runtime::client::config::TokenSource;
 use informer_sim::Served;
 
 /// A server that accepts only the token `right`.

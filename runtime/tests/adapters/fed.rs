@@ -1,6 +1,8 @@
 //! Manually populated informers.
 
-use super::adapter::{Change, FedSpec, HandlerOptions, Refusal, Uid, Version};
+use super::adapter::handlers::HandlerOptions;
+use super::adapter::objects::{Uid, Version};
+use super::adapter::sources::{Change, FedSpec, Refusal};
 use super::*;
 
 pub(crate) fn light(name: &str, version: u32) -> Obj<u32> {

@@ -1,6 +1,7 @@
 //! Caches, handlers and indexes.
 
-use super::adapter::{Cause, HandlerOptions, LabelSelector, Overflow};
+use super::adapter::LabelSelector;
+use super::adapter::handlers::{Cause, HandlerOptions, Overflow};
 use super::*;
 
 #[test]

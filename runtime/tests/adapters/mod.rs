@@ -46,9 +46,10 @@ mod work_queue;
 
 // The modules import these with `use super::*`.
 use crate::harness::*;
+use adapter::monitoring::{Observed, Phase};
 use adapter::{
     Client, Config, Controller, DynamicObject, Error, Factory, FactoryOptions, InformerSpec, Key, Notification, Obj,
-    Object, Observed, Outcome, Phase, Resource,
+    Object, Outcome, Resource,
 };
 use informer_sim::Config as SimConfig;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};

@@ -1,6 +1,8 @@
 //! Saving a cache, so that this run or the next one reports each deletion.
 
-use super::adapter::{Informer, ItemOptions, Saved};
+use super::adapter::Informer;
+use super::adapter::caching::Saved;
+use super::adapter::handlers::ItemOptions;
 use super::backlog::blocked_handler;
 use super::*;
 use informer_sim::Served;

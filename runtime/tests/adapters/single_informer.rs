@@ -1,8 +1,9 @@
 //! Stopping one informer of a factory, and waiting for its cache to reach a version.
 
-use super::adapter::{LossyObjectMeta, Seen, Version};
+use super::adapter::caching::Seen;
+use super::adapter::objects::{LossyObjectMeta, Version};
 use super::*;
-use informer_runtime::informer::ForAdapters;
+use informer_runtime::informers::informer::ForAdapters;
 
 fn version(meta: &LossyObjectMeta) -> Version {
     Version::new(&meta.resource_version)
@@ -80,7 +81,7 @@ fn informer_stop_ends_only_its_own_handlers_and_watch() {
         block_on(factory.synced(LONG)).unwrap();
         eventually("both watches are open", || served.with(|server, _| server.open_calls()) == 2);
         block_on(maps.stop(STOP)).unwrap();
-        assert!(handler.is_finished() && task.is_finished() && maps.is_stopped() && maps.lives().count() == 0);
+        assert!(handler.is_finished() && task.is_finished() && maps.is_stopped() && maps.wait_group().count() == 0);
         assert!(block_on(events.next()).is_none());
         eventually("the informer's watch is closed", || served.with(|server, _| server.open_calls()) == 1);
         assert!(!widget_handler.is_finished() && !widgets.is_stopped());
@@ -207,7 +208,7 @@ fn concurrent_informer_stops_both_return_under_a_flood_of_events() {
             stop.join().unwrap().unwrap();
         }
         flood.join().unwrap();
-        assert_eq!(maps.lives().count(), 0);
+        assert_eq!(maps.wait_group().count(), 0);
         block_on(factory.stop(STOP)).unwrap();
     });
 }

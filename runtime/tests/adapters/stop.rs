@@ -138,7 +138,7 @@ fn dropping_the_last_factory_stops_informers_that_are_still_referenced() {
         let mut events = maps.events();
         factory.start();
         block_on(factory.synced(LONG)).unwrap();
-        let lives = factory.lives();
+        let wait_group = factory.wait_group();
         let clone = factory.clone();
         drop(factory);
         assert!(!clone.is_stopping() && !registration.is_finished());
@@ -146,7 +146,7 @@ fn dropping_the_last_factory_stops_informers_that_are_still_referenced() {
         // The last clone may be dropped outside the runtime.
         thread::spawn(move || drop(clone)).join().unwrap();
         assert!(block_on(events.next()).is_none());
-        eventually("every task has ended", || lives.count() == 0);
+        eventually("every task has ended", || wait_group.count() == 0);
         assert!(maps.lister().is_empty());
         assert!(registration.is_finished());
         assert_eq!(maps.phase(), Phase::Stopped);
@@ -168,11 +168,11 @@ fn dropping_the_factory_degrades_its_informers_at_once_and_warns_once() {
         widgets.request_stop();
         assert!(widgets.degraded_since().is_some() && maps.degraded_since().is_none());
 
-        let lives = factory.lives();
+        let wait_group = factory.wait_group();
         drop(factory);
         let since = maps.degraded_since();
         assert!(since.is_some() && maps.has_synced());
-        eventually("every task has ended", || lives.count() == 0);
+        eventually("every task has ended", || wait_group.count() == 0);
         assert_eq!((maps.degraded_since(), maps.lister().len()), (since, 1));
         let missing = maps.lister().lookup(&Key::new("web", "b"));
         assert!(format!("{missing:?}").contains("its factory was dropped"), "{missing:?}");
@@ -186,14 +186,14 @@ fn dropping_the_factory_after_a_sync_timeout_cancels_the_list() {
     on_runtime(|| {
         let (script, closed) = silent_server();
         let factory = factory_of(&script.url());
-        let lives = factory.lives();
+        let wait_group = factory.wait_group();
         let registration = factory.informer_with(fast_retries()).handle(|_| {});
         factory.start();
         eventually("the list is sent", || script.requests().len() == 1);
         block_on(factory.synced(Duration::from_millis(1))).expect_err("the server does not respond");
         drop(factory);
         closed.recv_timeout(LONG).expect("the request is cancelled");
-        eventually("every task has ended", || lives.count() == 0);
+        eventually("every task has ended", || wait_group.count() == 0);
         assert!(registration.is_finished() && !registration.has_synced());
     });
 }

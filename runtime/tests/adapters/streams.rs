@@ -1,6 +1,7 @@
 //! Event streams, filters and acknowledged item streams. On the blocking adapter, streams are iterators.
 
-use super::adapter::{Delivery, HandlerOptions, ItemOptions, Limiter};
+use super::adapter::handlers::{Delivery, HandlerOptions, ItemOptions};
+use super::adapter::queues::Limiter;
 use super::*;
 use std::collections::BTreeMap;
 

@@ -1,6 +1,18 @@
 //! Compile-time checks of the adapter's public types.
 
+use super::adapter::caching::{
+    Conflict, IndexError, MutationCheck, Objects, OverlayError, OwnWrites, Page, PageToken, Pages, QueueKind,
+    SavedError, SelectorError, Settled, Snapshot, TokenError,
+};
+use super::adapter::connection::ConfigError;
 use super::adapter::core::controller::Any;
+use super::adapter::handlers::{HandlerOptions, Item, ItemOptions, Registration, RingStats};
+use super::adapter::monitoring::{Lagging, Notice, Observed};
+use super::adapter::objects::{
+    DecodeError, KeyError, LossyObjectMeta, OwnerRef, OwnerReference, ParseResourceError, StringMap,
+};
+use super::adapter::requests::Status;
+use super::adapter::triggers::{Mapper, OwnerOf, Predicate, When};
 use super::adapter::*;
 
 fn crosses_threads<T: Send + Sync + 'static>() {}

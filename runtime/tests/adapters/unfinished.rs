@@ -1,10 +1,12 @@
 //! A saved state keeps each deleted object until its consumers have finished with the deletion.
 
-use super::adapter::{HandlerOptions, Informer, ItemOptions, Saved};
+use super::adapter::Informer;
+use super::adapter::caching::Saved;
+use super::adapter::handlers::{HandlerOptions, ItemOptions};
 use super::deletions::{finish_ready, put_in_cache, save_now};
 use super::saving::{delete_from_cache, next_run, saving_informer, saving_spec};
 use super::*;
-use informer_runtime::workqueue::WorkQueue;
+use informer_runtime::informers::workqueue::WorkQueue;
 use informer_sim::Served;
 
 const REPORTED: [&str; 2] = ["*web/a=1", "?web/a=1"];

@@ -1,6 +1,7 @@
 //! An update keeps the fields that the type of its body lacks.
 
-use super::adapter::{Api, DeleteOptions, LossyObjectMeta, Metadata};
+use super::adapter::objects::LossyObjectMeta;
+use super::adapter::{Api, DeleteOptions, Metadata};
 use super::mock_server::MockServer;
 use super::*;
 use serde::{Deserialize, Serialize};

@@ -1,7 +1,7 @@
 //! Watches that hang, are interrupted, end or respond late. Each test checks the request that the informer sends next.
 
 use super::*;
-use informer_runtime::config::{TokenCell, TokenSource};
+use informer_runtime::client::config::{TokenCell, TokenSource};
 use std::io::{Read, Write};
 use std::net::TcpStream;
 

@@ -1,7 +1,9 @@
 //! The workers of a `WorkQueue`, and `Informer::enqueue_to`.
 
+use super::adapter::objects::{DecodeError, Version};
 use super::adapter::queues::{RateLimiter, WorkQueue};
-use super::adapter::{Change, DecodeError, Informer, Lookup, Version};
+use super::adapter::sources::Change;
+use super::adapter::{Informer, Lookup};
 use super::fed::{light, lights};
 use super::*;
 use std::collections::BTreeSet;

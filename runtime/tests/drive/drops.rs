@@ -2,11 +2,11 @@
 
 use super::*;
 use informer_core::{Uid, Version};
-use informer_runtime::cache::lister::Lister;
-use informer_runtime::cache::mutation_detector::{MutationCheck, SLICE};
-use informer_runtime::events::acked::{ItemOptions, ItemSource, NextItem};
-use informer_runtime::events::{Events, filtered};
-use informer_runtime::factory::Leased;
+use informer_runtime::informers::cache::lister::Lister;
+use informer_runtime::informers::cache::mutation_detector::{MutationCheck, SLICE};
+use informer_runtime::informers::events::acked::{ItemOptions, ItemSource, NextItem};
+use informer_runtime::informers::events::{Events, filtered};
+use informer_runtime::informers::factory::Leased;
 use std::panic::resume_unwind;
 
 type Hook = Arc<Mutex<Option<Box<dyn Fn() + Send + Sync>>>>;

@@ -8,19 +8,19 @@ use informer_core::listener::Overflow;
 use informer_core::reflector::Phase;
 use informer_core::time::{Duration, Time};
 use informer_core::{DynamicObject, Key, Obj, Object, Resource, Uid, Version};
-use informer_runtime::cache::mutation_detector::MutationCheck;
-use informer_runtime::controller::{ControllerBuilder, Work};
-use informer_runtime::error::Refusal;
-use informer_runtime::events::Events;
-use informer_runtime::events::acked::{ItemOptions, Items};
-use informer_runtime::factory::{FactoryCore, FactoryOptions};
-use informer_runtime::handler::{Deliveries, HandlerOptions, Next, Step};
-use informer_runtime::informer::driver::{Drive, IoAction, IoEvent};
-use informer_runtime::informer::manual::{FedSpec, Feeder};
-use informer_runtime::informer::{ForAdapters, InformerHandle, InformerSpec};
-use informer_runtime::observe::Observed;
-use informer_runtime::sync::Lives;
-use informer_runtime::sync::{Arc, Mutex, OnceLock};
+use informer_runtime::base::error::Refusal;
+use informer_runtime::base::observe::Observed;
+use informer_runtime::base::sync::WaitGroup;
+use informer_runtime::base::sync::{Arc, Mutex, OnceLock};
+use informer_runtime::informers::cache::mutation_detector::MutationCheck;
+use informer_runtime::informers::events::Events;
+use informer_runtime::informers::events::acked::{ItemOptions, Items};
+use informer_runtime::informers::factory::{FactoryCore, FactoryOptions};
+use informer_runtime::informers::handler::{Deliveries, HandlerOptions, Next, Step};
+use informer_runtime::informers::informer::driver::{Drive, IoAction, IoEvent};
+use informer_runtime::informers::informer::manual::{FedSpec, Feeder};
+use informer_runtime::informers::informer::{ForAdapters, InformerHandle, InformerSpec};
+use informer_runtime::operators::controller::{ControllerBuilder, Work};
 use informer_runtime::{Config, Error};
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::Instant;
@@ -58,8 +58,10 @@ fn delivered(deliveries: &mut Deliveries<u32>) -> Vec<String> {
     let mut delivered = Vec::new();
     while let Next::Delivery(delivery) = deliveries.try_next() {
         delivered.push(match delivery {
-            informer_runtime::handler::Lent::Notification(notification) => notification.to_string(),
-            informer_runtime::handler::Lent::Synced => "synced".to_string(),
+            informer_runtime::informers::handler::BorrowedDelivery::Notification(notification) => {
+                notification.to_string()
+            }
+            informer_runtime::informers::handler::BorrowedDelivery::Synced => "synced".to_string(),
         });
     }
     delivered
@@ -281,7 +283,7 @@ fn wait_room_wakes_when_the_handler_drains() {
 #[test]
 fn wait_room_inside_a_handler_is_refused() {
     let (_factory, _informer, feeder) = fed();
-    let refused = informer_runtime::guard::call(|| feeder.wait_room(Duration::ZERO)).unwrap().unwrap_err();
+    let refused = informer_runtime::base::guard::call(|| feeder.wait_room(Duration::ZERO)).unwrap().unwrap_err();
     assert!(matches!(refused, Error::WouldDeadlock { what: "wait_room()", .. }), "{refused}");
 }
 
@@ -357,7 +359,7 @@ fn stop_refuses_all_input_and_closes_the_handlers() {
         let refused = feeder.list([light("b", 2)], at("2")).unwrap_err();
         assert_eq!((refused.why, refused.fed.len()), (Refusal::Stopped, 1), "{way}");
         assert_eq!(cached(&informer), ["hall/a@1"], "{way}: what is cached can be read as before");
-        assert_eq!(informer.lives().count(), 0, "{way}: a live feeder does not delay the stop");
+        assert_eq!(informer.wait_group().count(), 0, "{way}: a live feeder does not delay the stop");
         feeder.wait_room(Duration::from_secs(600)).unwrap();
     }
 }
@@ -608,7 +610,7 @@ fn handler_panic_skips_only_its_own_notification() {
 #[test]
 fn claimed_notifications_are_not_delivered_after_removal() {
     let (_factory, informer, feeder) = fed();
-    let own = Arc::new(OnceLock::<informer_runtime::handler::Registration>::new());
+    let own = Arc::new(OnceLock::<informer_runtime::informers::handler::Registration>::new());
     let mine = Arc::clone(&own);
     let seen = Arc::new(AtomicU32::new(0));
     let counted = Arc::clone(&seen);
@@ -637,7 +639,9 @@ fn handler_that_falls_behind_within_a_batch_sees_an_unbroken_chain() {
             let mut seen = 0;
             while seen < most {
                 match handler.try_next() {
-                    Next::Delivery(informer_runtime::handler::Lent::Notification(notification)) => {
+                    Next::Delivery(informer_runtime::informers::handler::BorrowedDelivery::Notification(
+                        notification,
+                    )) => {
                         let updated = if let informer_core::listener::Notification::Updated { old, .. } = notification {
                             Some(**old)
                         } else {
@@ -648,7 +652,7 @@ fn handler_that_falls_behind_within_a_batch_sees_an_unbroken_chain() {
                         last = **notification.object();
                         seen += 1;
                     }
-                    Next::Delivery(informer_runtime::handler::Lent::Synced) => {}
+                    Next::Delivery(informer_runtime::informers::handler::BorrowedDelivery::Synced) => {}
                     Next::Empty(_) | Next::Closed => break,
                 }
             }
@@ -783,14 +787,14 @@ fn waits_accept_duration_max() {
     let _started = factory.take_unstarted();
     let mut events = Events::new(&informer, HandlerOptions::default());
     let mut items = Items::new(&informer, ItemOptions::default());
-    let lives = Arc::new(Lives::default());
-    let life = lives.enter();
+    let wait_group = Arc::new(WaitGroup::default());
+    let wait_guard = wait_group.enter();
     std::thread::scope(|scope| {
         let waits = [
             scope.spawn(|| factory.wait_synced(Duration::MAX)),
             scope.spawn(|| informer.wait_at_least(&at("2"), Duration::MAX).map(drop)),
             scope.spawn(|| informer.wait_for(&Key::new("hall", "a"), &at("2"), Duration::MAX).map(drop)),
-            scope.spawn(|| lives.wait_none(Duration::MAX)),
+            scope.spawn(|| wait_group.wait_none(Duration::MAX)),
         ];
         feeder.list([light("a", 1)], at("1")).unwrap();
         feeder.apply(applied("a", 2)).unwrap();
@@ -800,7 +804,7 @@ fn waits_accept_duration_max() {
         assert!(events.next_within(Duration::ZERO).is_none());
         assert!(events.registration().wait_synced(Duration::MAX).unwrap());
         items.next_within(Duration::MAX).unwrap().done();
-        drop(life);
+        drop(wait_guard);
         for wait in waits {
             wait.join().unwrap().unwrap();
         }

@@ -4,9 +4,9 @@ use super::*;
 use informer_core::controller::Verdict;
 use informer_core::listener::{Delivery, Overflow};
 use informer_core::queue::Limiter;
-use informer_runtime::events::acked::{Item, ItemOptions, ItemSource, Items, NextItem};
-use informer_runtime::events::{Events, filtered};
-use informer_runtime::handler::HandlerLoop;
+use informer_runtime::informers::events::acked::{Item, ItemOptions, ItemSource, Items, NextItem};
+use informer_runtime::informers::events::{Events, filtered};
+use informer_runtime::informers::handler::HandlerLoop;
 
 fn start(names: &[&str]) -> (FactoryCore, InformerHandle<DynamicObject>, TestDriver) {
     start_with(FactoryOptions::default(), names)
@@ -122,7 +122,7 @@ type TakeReceived = Box<dyn FnMut() -> Vec<String>>;
 fn both_filtered(
     informer: &InformerHandle<DynamicObject>,
     keep: fn(&Obj<DynamicObject>) -> bool,
-) -> [(informer_runtime::handler::Registration, TakeReceived); 2] {
+) -> [(informer_runtime::informers::handler::Registration, TakeReceived); 2] {
     let mut events = Events::filtered(informer, HandlerOptions::named("events"), keep);
     let of_events = events.registration().clone();
     let take_events = move || {

@@ -3,8 +3,8 @@
 use super::unknown::look_up;
 use super::*;
 use informer_core::Version;
-use informer_runtime::clock::AsyncRuntime;
-use informer_runtime::informer::manual::FedSpec;
+use informer_runtime::base::clock::AsyncRuntime;
+use informer_runtime::informers::informer::manual::FedSpec;
 use std::cell::Cell;
 
 thread_local!(static NOW: Cell<Instant> = Cell::new(Instant::now()));

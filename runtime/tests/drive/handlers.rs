@@ -2,8 +2,8 @@
 //! other.
 
 use super::*;
-use informer_runtime::events::Events;
-use informer_runtime::events::acked::{ItemOptions, ItemSource, NextItem};
+use informer_runtime::informers::events::Events;
+use informer_runtime::informers::events::acked::{ItemOptions, ItemSource, NextItem};
 use std::panic::resume_unwind;
 use std::sync::mpsc;
 
@@ -18,7 +18,8 @@ fn b093_read_object_is_immutable_and_is_the_old_of_the_next_update() {
     let read = informer.lister().get(&key("a")).unwrap();
     let text = read.json().to_string();
     driver.watch("MODIFIED", "a", 6, "x");
-    let Next::Delivery(Lent::Notification(Notification::Updated { old, new, .. })) = deliveries.try_next() else {
+    let Next::Delivery(BorrowedDelivery::Notification(Notification::Updated { old, new, .. })) = deliveries.try_next()
+    else {
         panic!("expected an update");
     };
     assert!(Obj::ptr_eq(old, &read) && Obj::ptr_eq(new, &informer.lister().get(&key("a")).unwrap()));
@@ -38,7 +39,9 @@ fn b096_deletion_removes_the_index_values_of_the_cached_state() {
     drain_events(&mut deliveries);
     driver.watch("DELETED", "a", 7, "");
     assert!(by_label.get("1.2.3.4").is_empty() && by_label.values().is_empty());
-    let Next::Delivery(Lent::Notification(Notification::Deleted { object, old, .. })) = deliveries.try_next() else {
+    let Next::Delivery(BorrowedDelivery::Notification(Notification::Deleted { object, old, .. })) =
+        deliveries.try_next()
+    else {
         panic!("expected a deletion");
     };
     assert!(old.json().contains("1.2.3.4") && !object.json().contains("1.2.3.4"), "both states are there");
@@ -247,7 +250,7 @@ fn b124_removed_handlers_leak_nothing_and_receive_nothing_more() {
     let mut driver = TestDriver::take(&factory);
     driver.list(&["a"]);
     let calls = Arc::new(AtomicU32::new(0));
-    let lives = informer.lives().count();
+    let wait_group = informer.wait_group().count();
     for round in 0..1_000_u32 {
         let counted = Arc::clone(&calls);
         let (registration, mut handler) = informer.handler(HandlerOptions::default(), move |_: &Notification<_>| {
@@ -263,7 +266,7 @@ fn b124_removed_handlers_leak_nothing_and_receive_nothing_more() {
         assert_eq!((calls.load(Ordering::Relaxed), Arc::strong_count(&calls)), (round + 1, 1));
     }
     driver.update(6..=20);
-    assert_eq!((calls.load(Ordering::Relaxed), informer.lives().count()), (1_000, lives));
+    assert_eq!((calls.load(Ordering::Relaxed), informer.wait_group().count()), (1_000, wait_group));
 }
 
 #[test]

@@ -6,9 +6,9 @@
 use super::*;
 use informer_core::informer::manual::Change;
 use informer_core::{LossyObjectMeta, Uid, Version};
-use informer_runtime::cache::mutation_detector::MutationCheck;
-use informer_runtime::error::Refusal;
-use informer_runtime::informer::manual::{FedSpec, Feeder};
+use informer_runtime::base::error::Refusal;
+use informer_runtime::informers::cache::mutation_detector::MutationCheck;
+use informer_runtime::informers::informer::manual::{FedSpec, Feeder};
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::sync::mpsc::channel;
@@ -395,7 +395,7 @@ const PLACES: [(&str, Refuses, &str, Trigger); 22] = [
     }),
     ("filter", Refuses::Blocking, "of a handler", |world, arm| {
         let keep = |_: &Obj<Instrumented>| on_callback_then_zero("filter") == 0;
-        let filtered = informer_runtime::events::filtered(keep, |_: &Notification<Instrumented>| {});
+        let filtered = informer_runtime::informers::events::filtered(keep, |_: &Notification<Instrumented>| {});
         let (_, mut handler) = world.fed.informer.handler(HandlerOptions::default(), filtered);
         world.fed.feeder.apply(Change::Applied(instrumented("a", "2"))).unwrap();
         arm(world);

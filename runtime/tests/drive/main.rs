@@ -10,13 +10,15 @@ use informer_core::selector::LabelSelector;
 use informer_core::time::{Deadline, Duration, Time};
 use informer_core::wire::{Head, Request, RequestId};
 use informer_core::{DynamicObject, Key, Obj, Object, Resource};
-use informer_runtime::cache::pages::{Page, Pages};
-use informer_runtime::factory::{FactoryCore, FactoryOptions};
-use informer_runtime::handler::{Deliveries, HandlerLoop, HandlerOptions, Lent, Next, Registration, Step};
-use informer_runtime::informer::driver::{Drive, IoAction, IoEvent, WALL_CLOCK_EVERY};
-use informer_runtime::informer::{ForAdapters, InformerHandle, InformerSpec};
-use informer_runtime::observe::Observed;
-use informer_runtime::sync::{Arc, Mutex, OnceLock, Weak};
+use informer_runtime::base::observe::Observed;
+use informer_runtime::base::sync::{Arc, Mutex, OnceLock, Weak};
+use informer_runtime::informers::cache::pages::{Page, Pages};
+use informer_runtime::informers::factory::{FactoryCore, FactoryOptions};
+use informer_runtime::informers::handler::{
+    BorrowedDelivery, Deliveries, HandlerLoop, HandlerOptions, Next, Registration, Step,
+};
+use informer_runtime::informers::informer::driver::{Drive, IoAction, IoEvent, WALL_CLOCK_EVERY};
+use informer_runtime::informers::informer::{ForAdapters, InformerHandle, InformerSpec};
 use informer_runtime::{Config, Error};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Instant;
@@ -182,7 +184,7 @@ fn drain_events<T: Send + Sync + 'static>(deliveries: &mut Deliveries<T>) -> Vec
     let mut events = Vec::new();
     loop {
         match deliveries.try_next() {
-            Next::Delivery(Lent::Notification(notification)) => events.push(format!("{notification}")),
+            Next::Delivery(BorrowedDelivery::Notification(notification)) => events.push(format!("{notification}")),
             Next::Delivery(_) => events.push("synced".to_string()),
             Next::Empty(_) | Next::Closed => return events,
         }

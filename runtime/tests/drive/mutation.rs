@@ -1,7 +1,7 @@
 //! The mutation detector reports the keys of cached objects that were changed in place.
 
 use super::*;
-use informer_runtime::cache::mutation_detector::{MutationCheck, SLICE};
+use informer_runtime::informers::cache::mutation_detector::{MutationCheck, SLICE};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 /// An object that can be changed behind a shared reference.

@@ -10,8 +10,8 @@ use super::*;
 use informer_core::store::{Lookup, Seen};
 use informer_core::{Uid, Version};
 use informer_runtime::__private::{CatchUpWait, Wait};
-use informer_runtime::events::acked::{ItemOptions, Items};
-use informer_runtime::informer::Namespaces;
+use informer_runtime::informers::events::acked::{ItemOptions, Items};
+use informer_runtime::informers::informer::Namespaces;
 use proptest::prelude::{any, proptest};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -139,7 +139,7 @@ impl Multi {
 
 fn with_causes(events: &mut Deliveries<DynamicObject>) -> Vec<String> {
     let mut lines = Vec::new();
-    while let Next::Delivery(Lent::Notification(event)) = events.try_next() {
+    while let Next::Delivery(BorrowedDelivery::Notification(event)) = events.try_next() {
         lines.push(format!("{event:?}").replace(" (final state unknown)", ""));
     }
     lines

@@ -4,9 +4,9 @@ use super::*;
 use informer_core::Version;
 use informer_core::object::{Meta, Object};
 use informer_core::store::Seen;
-use informer_runtime::api::{ApiRequest, DeleteOptions};
-use informer_runtime::cache::lister::Lister;
-use informer_runtime::error::{Behind, Why};
+use informer_runtime::base::error::{Behind, Why};
+use informer_runtime::client::api::{ApiRequest, DeleteOptions};
+use informer_runtime::informers::cache::lister::Lister;
 use std::thread;
 
 /// A timeout that only a failing test reaches.

@@ -5,9 +5,9 @@ use informer_core::controller::labels_match;
 use informer_core::store::checkpoint::Saved;
 use informer_core::{Object, Version};
 use informer_runtime::__private::{AfterSave, SaveWait, Wait, enqueuing_handler};
-use informer_runtime::controller::{ControllerBuilder, Work};
-use informer_runtime::handler::Step;
-use informer_runtime::workqueue::WorkQueue;
+use informer_runtime::informers::handler::Step;
+use informer_runtime::informers::workqueue::WorkQueue;
+use informer_runtime::operators::controller::{ControllerBuilder, Work};
 
 fn built(json: &str) -> Obj<DynamicObject> {
     Obj::of(DynamicObject::decode(json.as_bytes(), &pods()).unwrap()).unwrap()

@@ -3,7 +3,7 @@
 use super::*;
 use informer_core::Version;
 use informer_core::store::Seen;
-use informer_runtime::cache::lister::Lister;
+use informer_runtime::informers::cache::lister::Lister;
 use std::collections::BTreeSet;
 
 fn nodes() -> Resource {

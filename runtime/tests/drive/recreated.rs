@@ -2,7 +2,7 @@
 
 use super::*;
 use informer_core::listener::Recreated;
-use informer_runtime::events::Events;
+use informer_runtime::informers::events::Events;
 
 fn flagged() -> HandlerOptions {
     HandlerOptions::default().with_recreated(Recreated::Flagged)

@@ -4,7 +4,7 @@ use super::*;
 use informer_core::object::MetadataOnly;
 use informer_core::store::checkpoint::Saved;
 use informer_core::{LossyObjectMeta, projection};
-use informer_runtime::cache::compact::Compact;
+use informer_runtime::informers::cache::compact::Compact;
 use serde::{Deserialize, Serialize};
 
 /// Lacks the `spec`.

@@ -4,9 +4,9 @@ use super::*;
 use informer_core::informer::InformerConfig;
 use informer_core::store::checkpoint::Saved;
 use informer_core::{Version, projection};
-use informer_runtime::cache::mutation_detector::MutationCheck;
-use informer_runtime::informer::InformerDefaults;
-use informer_runtime::informer::manual::FedSpec;
+use informer_runtime::informers::cache::mutation_detector::MutationCheck;
+use informer_runtime::informers::informer::InformerDefaults;
+use informer_runtime::informers::informer::manual::FedSpec;
 
 fn nodes() -> InformerSpec<DynamicObject> {
     InformerSpec::of(Resource::cluster("", "v1", "nodes", "Node"))

@@ -1,7 +1,7 @@
 //! Stopping one informer while the others keep running.
 
 use super::*;
-use informer_runtime::factory::Leased;
+use informer_runtime::informers::factory::Leased;
 
 /// Passes an event to a driver, and returns the actions that it requests.
 fn actions(drive: &mut dyn Drive, event: IoEvent<'_>) -> Vec<&'static str> {
@@ -69,7 +69,7 @@ fn informer_stopped_before_its_start_never_runs() {
     assert!(informer.is_stopped() && matches!(deliveries.try_next(), Next::Closed));
     drop(deliveries);
     assert!(registration.is_finished());
-    assert_eq!(informer.lives().count(), 0);
+    assert_eq!(informer.wait_group().count(), 0);
 }
 
 #[test]

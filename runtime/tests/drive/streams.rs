@@ -3,7 +3,7 @@
 use super::*;
 use futures_core::Stream;
 use informer_core::listener::Delivery;
-use informer_runtime::events::EventStream;
+use informer_runtime::informers::events::EventStream;
 use std::future::Future;
 use std::pin::{Pin, pin};
 use std::task::{Context, Poll, Wake, Waker};

@@ -153,11 +153,13 @@ fn b117_empty_list_syncs_and_later_objects_are_not_initial() {
     let mut driver = TestDriver::take(&factory);
     driver.list(&[]);
     assert!(informer.has_synced());
-    assert!(matches!(deliveries.try_next(), Next::Delivery(Lent::Synced)));
+    assert!(matches!(deliveries.try_next(), Next::Delivery(BorrowedDelivery::Synced)));
     deliveries.synced(None, |_| {});
     assert!(registration.has_synced());
     driver.watch("ADDED", "a", 6, "");
-    let Next::Delivery(Lent::Notification(first)) = deliveries.try_next() else { panic!("expected a notification") };
+    let Next::Delivery(BorrowedDelivery::Notification(first)) = deliveries.try_next() else {
+        panic!("expected a notification")
+    };
     assert!(matches!(first, Notification::Added { initial: false, cause: Cause::Watch, .. }), "{first:?}");
 }
 

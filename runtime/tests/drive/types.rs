@@ -1,19 +1,19 @@
 //! Compile-time guarantees: which public types are `Send + Sync`, and which implement `Error`.
 
 use informer_core::DynamicObject;
-use informer_runtime::cache::lister::{Index, Lister};
-use informer_runtime::cache::pages::{Page, PageToken, Pages};
-use informer_runtime::cache::store::SharedStore;
-use informer_runtime::clock::Clock;
-use informer_runtime::config::{Config, ConfigError};
-use informer_runtime::controller::{Context, ControllerCore, Work};
-use informer_runtime::events::Events;
-use informer_runtime::events::acked::{Item, ItemSource, Items};
-use informer_runtime::factory::{FactoryCore, FactoryOptions};
-use informer_runtime::handler::{Deliveries, HandlerOptions, Next, Registration};
-use informer_runtime::informer::{InformerHandle, InformerSpec};
-use informer_runtime::sync::Signal;
-use informer_runtime::sync::{Life, Lives};
+use informer_runtime::base::clock::Clock;
+use informer_runtime::base::sync::Signal;
+use informer_runtime::base::sync::{WaitGroup, WaitGroupGuard};
+use informer_runtime::client::config::{Config, ConfigError};
+use informer_runtime::informers::cache::lister::{Index, Lister};
+use informer_runtime::informers::cache::pages::{Page, PageToken, Pages};
+use informer_runtime::informers::cache::store::SharedStore;
+use informer_runtime::informers::events::Events;
+use informer_runtime::informers::events::acked::{Item, ItemSource, Items};
+use informer_runtime::informers::factory::{FactoryCore, FactoryOptions};
+use informer_runtime::informers::handler::{Deliveries, HandlerOptions, Next, Registration};
+use informer_runtime::informers::informer::{InformerHandle, InformerSpec};
+use informer_runtime::operators::controller::{Context, ControllerCore, Work};
 use informer_runtime::{Error, Lagging};
 
 fn crosses_threads<T: Send + Sync + 'static>() {}
@@ -26,7 +26,7 @@ fn every_public_type_may_cross_threads() {
     crosses_threads::<(Index<DynamicObject, u16>, Pages<DynamicObject>, Page<DynamicObject>, PageToken)>();
     crosses_threads::<(Index<DynamicObject>, SharedStore<DynamicObject>, Registration, HandlerOptions)>();
     crosses_threads::<(Deliveries<DynamicObject>, Next<DynamicObject>)>();
-    crosses_threads::<(FactoryCore, FactoryOptions, Lives, Life, Clock, Signal)>();
+    crosses_threads::<(FactoryCore, FactoryOptions, WaitGroup, WaitGroupGuard, Clock, Signal)>();
     crosses_threads::<(ControllerCore, Context<DynamicObject>, Work)>();
     crosses_threads::<(Events<DynamicObject>, Item<DynamicObject>, ItemSource<DynamicObject>, Items<DynamicObject>)>();
     crosses_threads::<(Config, Lagging)>();

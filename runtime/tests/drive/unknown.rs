@@ -3,9 +3,9 @@
 use super::*;
 use informer_core::Version;
 use informer_core::store::Lookup;
-use informer_runtime::cache::lister::Lister;
-use informer_runtime::exports::ErrorKind;
-use informer_runtime::informer::manual::FedSpec;
+use informer_runtime::adapters::exports::ErrorKind;
+use informer_runtime::informers::cache::lister::Lister;
+use informer_runtime::informers::informer::manual::FedSpec;
 
 /// The variant, or the cause of `Unknown` without its opening and the last failure.
 pub(super) fn look_up<T>(lister: &Lister<T>, key: &str) -> String {

@@ -5,6 +5,9 @@
 //! multiplies the number of rounds.
 
 use crate::Executor;
+use crate::adapter::caching::Leased;
+use crate::adapter::handlers::Registration;
+use crate::adapter::triggers::{SourceHandle, mapped};
 use crate::adapter::*;
 use crate::heap::{Heap, PATIENCE, Widget, alone, descriptors, eventually, key, threads};
 use informer_core::rng::Rng;

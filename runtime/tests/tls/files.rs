@@ -1,8 +1,8 @@
 //! Certificate files that change at run time. A client that reads its CA only once fails for good after a rotation.
 
 use super::*;
-use informer_runtime::config::HttpVersion;
-use informer_runtime::transport::tls::TlsSource;
+use informer_runtime::client::config::HttpVersion;
+use informer_runtime::client::transport::tls::TlsSource;
 use std::path::PathBuf;
 
 /// A temporary folder that is deleted on drop.

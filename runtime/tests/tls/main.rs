@@ -7,8 +7,8 @@ mod mock_server;
 mod oidc;
 mod provider;
 
-use informer_runtime::config::{Config, Secret};
-use informer_runtime::transport::tls::{explain, server_name};
+use informer_runtime::client::config::{Config, Secret};
+use informer_runtime::client::transport::tls::{explain, server_name};
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair, date_time_ymd,
 };

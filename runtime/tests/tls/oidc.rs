@@ -136,8 +136,9 @@ fn lock_file_beside_a_symbolic_link_is_respected() {
 
 #[test]
 fn refresh_that_outlives_its_request_is_saved_before_the_config_is_gone() {
-    use informer_runtime::api::ApiRequest;
-    use informer_runtime::transport::{request::Outgoing, route::Route};
+    use informer_runtime::client::api::ApiRequest;
+    use informer_runtime::client::transport::request::Outgoing;
+    use informer_runtime::client::transport::route::Route;
 
     let issuer = slow_issuer();
     let (path, config) = load(&kubeconfig(&issuer, EXPIRED, "MARKED+1"));

@@ -2,7 +2,7 @@
 
 use crate::cases;
 use crate::support::*;
-use informer_core::object::{ObjectMeta, Resource};
+use informer_core::object::{LossyObjectMeta, Resource};
 use informer_sim::{Config, HttpRequest, Options};
 use proptest::prelude::*;
 use proptest::sample::select;
@@ -135,7 +135,7 @@ proptest! {
             let list = world.get(collection);
             if list.status == 200 {
                 for item in list.json()["items"].as_array().unwrap() {
-                    let meta = serde_json::from_value::<ObjectMeta>(item["metadata"].clone());
+                    let meta = serde_json::from_value::<LossyObjectMeta>(item["metadata"].clone());
                     prop_assert!(meta.is_ok(), "{meta:?} of {item}");
                 }
             }

@@ -3,7 +3,7 @@
 use crate::cluster::parse;
 use crate::objects::items;
 use informer_runtime::__private::{Reconciled, Subscription, subscription};
-use informer_runtime::factory::FactoryCore;
+use informer_runtime::informers::factory::FactoryCore;
 use informer_sim::__private::{Author, ClientRead, Write};
 
 /// How a reconcile relates to a changed object. Stronger evidence comes first.

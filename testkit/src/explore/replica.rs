@@ -5,8 +5,8 @@ use crate::error::{BoxError, Error};
 use crate::panics::{self, Panic};
 use informer_core::Key;
 use informer_runtime::__private::{AnyManager, Explored, prepare_exploration, trace_reconciles};
-use informer_runtime::factory::FactoryCore;
-use informer_runtime::testing::{self, AnyFactory};
+use informer_runtime::informers::factory::FactoryCore;
+use informer_runtime::operators::testing::{self, AnyFactory};
 use informer_sim::Server;
 use std::any::Any;
 use std::sync::mpsc;
@@ -144,7 +144,7 @@ impl<F: AnyFactory> Replica<F> {
 /// Stops a factory, and waits until its reconciles have ended.
 pub(super) fn stop(factory: &FactoryCore, timeout: Duration) -> Result<(), Error> {
     factory.request_stop();
-    factory.lives().wait_none(timeout).map_err(|error| Error::Timeout(format!("stopping the controller: {error}")))
+    factory.wait_group().wait_none(timeout).map_err(|error| Error::Timeout(format!("stopping the controller: {error}")))
 }
 
 fn require_controller(factory: &FactoryCore, field_ref: &str) -> Result<(), Error> {

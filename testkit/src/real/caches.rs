@@ -11,7 +11,7 @@ use informer_core::Key;
 use informer_core::informer::registry::Scope;
 use informer_core::selector::LabelSelector;
 use informer_runtime::Config;
-use informer_runtime::testing::Probe;
+use informer_runtime::operators::testing::Probe;
 use informer_sim::HttpRequest;
 use std::collections::BTreeMap;
 

@@ -90,7 +90,7 @@ pub(crate) enum Activity {
 
 impl ControllerManager {
     pub(super) fn start(servers: &mut Servers, file: PathBuf) -> Result<Self, Error> {
-        let process = Process { metrics: launch(servers, &file, &[])?, definitions: BTreeSet::new() };
+        let process = Process { metrics: deferred(servers, &file, &[])?, definitions: BTreeSet::new() };
         Ok(ControllerManager {
             file,
             process: Mutex::new(process),
@@ -126,7 +126,7 @@ impl ControllerManager {
             let what = format!("discovery lists the CRD {}", definition.name);
             poll(&what, || Ok(definition.is_discovery_current(real)?.then_some(())))?;
         }
-        let metrics = launch(&mut lock(&real.servers), &self.file, &[])?;
+        let metrics = deferred(&mut lock(&real.servers), &self.file, &[])?;
         *process = Process { metrics, definitions };
         Ok(())
     }
@@ -221,12 +221,12 @@ impl Definition {
 impl Servers {
     /// Starts the kube-controller-manager in `file`, in place of one that runs. `flags` override the usual ones.
     pub fn start_controller_manager(&mut self, file: &Path, flags: &[&str]) -> Result<(), Error> {
-        launch(self, file, flags).map(drop)
+        deferred(self, file, flags).map(drop)
     }
 }
 
 /// Starts or restarts the program, and returns the connection to its metrics once its controllers have started.
-fn launch(servers: &mut Servers, file: &Path, flags: &[&str]) -> Result<Upstream, Error> {
+fn deferred(servers: &mut Servers, file: &Path, flags: &[&str]) -> Result<Upstream, Error> {
     retry_if_port_is_taken(|| {
         let address = free_address()?;
         let own = format!("{FLAGS} --kubeconfig={KUBECONFIG} --secure-port={}", address.port());

@@ -7,7 +7,7 @@ use crate::error::Error;
 use crate::objects::{key, path, text};
 use informer_core::Resource;
 use informer_runtime::Config;
-use informer_runtime::config::Secret;
+use informer_runtime::client::config::Secret;
 use informer_sim::HttpRequest;
 use serde_json::{Value, json};
 use std::sync::atomic::{AtomicU64, Ordering};

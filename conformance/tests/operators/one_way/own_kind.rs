@@ -32,7 +32,7 @@ fn run(site: &Site, source: Source, reconcile: Reconcile) -> (RunningOperator<Fa
             Source::Watches => dbs.watches_fn(&all, |db| [input_of(db)]),
         };
         let counter = Arc::clone(&counter);
-        dbs.when(informer_tokio::generation_changed()).reconcile(move |db, cx| {
+        dbs.when(informer_tokio::triggers::generation_changed()).reconcile(move |db, cx| {
             if matches!(source, Source::Reads) {
                 cx.read(&lister, &input_of(&db)).unwrap();
             }
@@ -129,7 +129,9 @@ fn parents_that_only_follow_the_edits_of_each_other_are_not_reported() {
         let all = dbs.related(InformerSpec::<Db>::new());
         let lister = all.lister();
         let is_edit = |event: &Notification<Db>| event.old().is_none_or(|old| old.spec != event.object().spec);
-        let dbs = dbs.when(informer_tokio::generation_changed()).watches_when_fn(&all, is_edit, |db| [input_of(db)]);
+        let dbs = dbs
+            .when(informer_tokio::triggers::generation_changed())
+            .watches_when_fn(&all, is_edit, |db| [input_of(db)]);
         dbs.reconcile(move |db, cx| {
             let size = |db: &Obj<Db>| db.spec["size"].as_u64().unwrap() as u32;
             let sum = size(&db) + lister.get(&input_of(&db)).map_or(0, |other| size(&other));

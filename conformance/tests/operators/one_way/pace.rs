@@ -10,7 +10,7 @@ fn older_form_with_children_backs_off_for_a_key_without_an_object() {
     let factory: Factory = site.cluster.factory().unwrap();
     let retries = Arc::new(Mutex::new(Vec::new()));
     let seen = Arc::clone(&retries);
-    let limiter = informer_tokio::RateLimiter::from_fn(move |_: &Key, failures| {
+    let limiter = informer_tokio::queues::RateLimiter::from_fn(move |_: &Key, failures| {
         seen.lock().unwrap().push(failures);
         Duration::from_millis(1)
     });

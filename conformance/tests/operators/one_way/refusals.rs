@@ -2,7 +2,7 @@
 
 use super::log::{capture_warnings, count};
 use super::*;
-use informer_runtime::config::Impersonation;
+use informer_runtime::client::config::Impersonation;
 use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::core::v1::LimitRange;
 

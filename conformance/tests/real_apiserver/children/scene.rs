@@ -313,7 +313,7 @@ impl Scene {
 
     pub(super) fn problems(&self) -> String {
         let controllers =
-            informer_runtime::testing::AnyFactory::core(&self.controller.as_ref().unwrap().0).controllers();
+            informer_runtime::operators::testing::AnyFactory::core(&self.controller.as_ref().unwrap().0).controllers();
         controllers[0].problems(10).into_iter().map(|problem| problem.message).collect()
     }
 

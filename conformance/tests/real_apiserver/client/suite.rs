@@ -1,7 +1,11 @@
 //! The client tests for one runtime. `wait` completes a call, and `ready` wraps the result of a callback.
 //! `inline!` is the body of a callback, and `complete!` completes a call inside it.
-#![allow(deprecated)] // these tests also cover the verbs of `Client`
 
+use super::adapter::caching::ListStrategy;
+use super::adapter::connection::HttpVersion;
+use super::adapter::monitoring::Verb;
+use super::adapter::objects::{controller_reference, set_condition, set_controller_reference};
+use super::adapter::requests::{FieldValidation, ObjectList, Operation, PatchType, PropagationPolicy};
 use super::adapter::*;
 use super::{RUNTIME, in_runtime, ready, wait};
 use crate::client::fixtures::*;
@@ -33,20 +37,20 @@ fn get_then_update_changes_nothing() {
         "spec": {"single": [0.1, 3, 1e-7], "double": [0.9420000000000001, 0, 2, 100000000000000000, 1e20, 1e300]}}"#;
     let created = cluster.admin().must("POST", &Gauge::resource().path(Some(&namespace)), body);
     let key = Key::new(&namespace, created["metadata"]["name"].as_str().unwrap());
-    let mut gauge: Gauge = wait(client.get(&key)).unwrap();
+    let mut gauge: Gauge = wait(client.api().get(&key)).unwrap();
     let before = gauge.metadata.clone();
-    assert_eq!(wait(client.update(&key, &gauge)).unwrap().metadata, before);
+    assert_eq!(wait(client.api::<Gauge>().update(&key, &gauge)).unwrap().metadata, before);
     gauge.metadata.managed_fields = None;
-    assert_eq!(wait(client.update(&key, &gauge)).unwrap().metadata, before);
+    assert_eq!(wait(client.api::<Gauge>().update(&key, &gauge)).unwrap().metadata, before);
     let dynamic = client.api_of::<DynamicObject>(Gauge::resource());
     let object = Obj::of(wait(dynamic.get(&key)).unwrap()).unwrap();
     assert_eq!(json!(wait(dynamic.update(&object.key(), &object)).unwrap()), created);
 
-    let error = wait(client.update_status(&key, &gauge)).unwrap_err();
+    let error = wait(client.api::<Gauge>().update_status(&key, &gauge)).unwrap_err();
     assert!(error.is_not_found() && error.to_string().ends_with("lacks the subresource \"status\""), "{error}");
     let error = wait(dynamic.create(&namespace, &named(key.name()))).unwrap_err();
     assert!(error.is_already_exists() && !error.is_outcome_unknown(), "{error}");
-    let error = wait(client.merge_patch::<Gauge>(&key, &json!({"spec": 1}))).unwrap_err();
+    let error = wait(client.api::<Gauge>().merge_patch(&key, &json!({"spec": 1}))).unwrap_err();
     assert!(error.is_response_undecodable() && !error.is_outcome_unknown() && !error.is_not_sent(), "{error}");
     assert_eq!(json!(wait(dynamic.get(&key)).unwrap())["spec"], 1);
 }
@@ -208,19 +212,18 @@ fn lists_collection_deletes_and_dry_runs() {
 
 #[test]
 #[ignore = "needs a real API server"]
-#[allow(deprecated)]
 fn finalizer_is_removed_only_after_cleanup_and_keeps_the_others() {
     const OURS: &str = "example.com/ours";
     let cluster = cluster();
     let (client, namespace, key) = setup(&cluster, "finalizer");
     let maps = client.api::<ConfigMap>();
     let read = || Obj::of(wait(maps.get(&key)).unwrap()).unwrap();
-    let failing = || ready(Err(Error::Stopped));
+    let failing = || ready(Err(ReconcileError::retry("the cleanup has failed")));
     let stale = Obj::of(wait(maps.create(&namespace, &named("a"))).unwrap()).unwrap();
     let current = wait(maps.add_finalizer(&stale, "example.com/theirs")).unwrap();
-    assert!(wait(maps.finalizer(&stale, OURS, failing)).unwrap_err().is_conflict());
-    let live = wait(maps.finalizer(&current, OURS, failing)).unwrap().unwrap();
-    assert!(Obj::ptr_eq(&live, &wait(maps.finalizer(&live, OURS, failing)).unwrap().unwrap()));
+    assert!(wait(maps.reconcile_finalizer(&stale, OURS, failing)).unwrap_err().message().contains("409 Conflict"));
+    let live = wait(maps.reconcile_finalizer(&current, OURS, failing)).unwrap().unwrap();
+    assert!(Obj::ptr_eq(&live, &wait(maps.reconcile_finalizer(&live, OURS, failing)).unwrap().unwrap()));
     for (conflicts, succeeds) in [(4, true), (5, false)] {
         let mut versions = std::iter::repeat_n(&stale, conflicts);
         let result = wait(maps.retry_on_conflict(|| maps.update(&key, versions.next().unwrap_or(&live))));
@@ -234,15 +237,15 @@ fn finalizer_is_removed_only_after_cleanup_and_keeps_the_others() {
     assert_eq!(child.metadata.owner_references.unwrap(), [controller_reference(&*live).unwrap().into()]);
 
     assert_eq!(wait(maps.delete(&key, DeleteOptions::default())).unwrap().finalizers(), ["example.com/theirs", OURS]);
-    assert!(matches!(wait(maps.finalizer(&read(), OURS, failing)), Err(Error::Stopped)));
+    assert_eq!(wait(maps.reconcile_finalizer(&read(), OURS, failing)).unwrap_err().message(), "the cleanup has failed");
     let terminating = read();
     assert_eq!(terminating.metadata.finalizers().count(), 2);
-    assert!(wait(maps.finalizer(&terminating, OURS, || ready(Ok::<_, Error>(())))).unwrap().is_none());
-    assert!(wait(maps.finalizer(&read(), OURS, failing)).unwrap().is_none());
+    assert!(wait(maps.reconcile_finalizer(&terminating, OURS, || ready(Ok(())))).unwrap().is_none());
+    assert!(wait(maps.reconcile_finalizer(&read(), OURS, failing)).unwrap().is_none());
     wait(maps.remove_finalizer(&read(), "example.com/theirs")).unwrap();
     assert!(wait(maps.get(&key)).unwrap_err().is_not_found());
     wait(maps.remove_finalizer(&terminating, OURS)).unwrap();
-    assert!(wait(maps.finalizer(&stale, OURS, failing)).unwrap().is_none());
+    assert!(wait(maps.reconcile_finalizer(&stale, OURS, failing)).unwrap().is_none());
 }
 
 #[test]
@@ -331,7 +334,7 @@ fn metadata_only_objects_keep_their_kind_and_never_replace_the_data() {
     }
 
     restored.metadata.finalizers.push("a.io/added".into());
-    assert!(wait(client.update(&key, &wait(partials.get(&key)).unwrap())).unwrap_err().is_not_sent());
+    assert!(wait(partials.update(&key, &wait(partials.get(&key)).unwrap())).unwrap_err().is_not_sent());
     assert!(wait(secrets.update(&key, &json!(restored))).unwrap_err().is_not_sent());
     let patched = wait(secrets.field_validation(FieldValidation::Strict).merge_patch(&key, &restored)).unwrap();
     assert_eq!(patched.data, whole.data);
@@ -392,7 +395,7 @@ fn recorder_writes_series_and_counts_rejected_events() {
     let cluster = cluster();
     let (client, namespace, _) = setup(&cluster, "events");
     let map = wait(client.api::<ConfigMap>().create(&namespace, &named("a"))).unwrap();
-    let role: ClusterRole = wait(client.get(&"system:basic-user".parse().unwrap())).unwrap();
+    let role: ClusterRole = wait(client.api().get(&"system:basic-user".parse().unwrap())).unwrap();
     let recorder = client.event_recorder("example.com/suite");
     for repeats in [1, 1, 48] {
         in_runtime(|| (0..repeats).for_each(|_| recorder.normal(&map, "Synced", "Sync", "€".repeat(1000))));
@@ -443,7 +446,7 @@ fn hooks_report_writes_and_fences_stop_them() {
     }
 
     let limited = client.with_rate_limit(0.0001, 1);
-    let sent = |client: &Client| !wait(client.get::<ConfigMap>(&key)).unwrap_err().is_not_sent();
+    let sent = |client: &Client| !wait(client.api::<ConfigMap>().get(&key)).unwrap_err().is_not_sent();
     assert_eq!([&limited, &limited.clone(), &limited.without_rate_limit()].map(sent), [true, false, true]);
 }
 
@@ -485,7 +488,7 @@ fn retry_after_is_awaited_and_a_lost_response_is_not_retried() {
             received
         })
     });
-    let error = wait(client.delete::<Pod>(&Key::new("web", "a"), DeleteOptions::default())).unwrap_err();
+    let error = wait(client.api::<Pod>().delete(&Key::new("web", "a"), DeleteOptions::default())).unwrap_err();
     assert!(error.is_outcome_unknown() && !error.is_not_sent(), "{error}");
     let [first, second] = server.join().unwrap();
     assert!(second - first >= Duration::from_secs(1));

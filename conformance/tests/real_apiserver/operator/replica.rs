@@ -1,7 +1,8 @@
 //! The programs that compete for the Lease. Ours are this test binary, started again.
 
 use crate::example::{tasks, threads};
-use informer_blocking::{Config, Context, FactoryOptions, InformerSpec, LeaderElection, ManagerOptions, Observed};
+use informer_blocking::monitoring::Observed;
+use informer_blocking::{Config, Context, FactoryOptions, InformerSpec, LeaderElection, ManagerOptions};
 use informer_blocking::{Outcome, ReconcileError};
 use k8s_openapi::api::core::v1::Secret;
 use std::env;

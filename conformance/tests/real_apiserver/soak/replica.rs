@@ -6,8 +6,10 @@
 use crate::example::{tasks, threads};
 use example_operator::App;
 use example_operator::tasks::Release;
+use informer_blocking::monitoring::Observed;
+use informer_blocking::objects::controller_reference;
 use informer_blocking::prelude::{Config, FactoryOptions, InformerSpec, LeaderElection, ManagerOptions, Sharding};
-use informer_blocking::{Context, Key, Lister, Meta, Observed, Outcome, controller_reference};
+use informer_blocking::{Context, Key, Lister, Meta, Outcome};
 use informer_core::wire::Verb;
 use k8s_openapi::api::core::v1::ConfigMap;
 use serde_json::{Value, json};

@@ -16,7 +16,7 @@ fn cluster_with_site() -> Cluster {
 fn counting_client(cluster: &Cluster) -> (Client, Arc<AtomicUsize>) {
     let requests = Arc::new(AtomicUsize::new(0));
     let count = Arc::clone(&requests);
-    let hook = Arc::new(move |_: &informer_runtime::api::RequestReport| _ = count.fetch_add(1, SeqCst));
+    let hook = Arc::new(move |_: &informer_runtime::client::api::RequestReport| _ = count.fetch_add(1, SeqCst));
     (Client::connect(cluster.config()).unwrap().with_request_hook(hook), requests)
 }
 
@@ -73,7 +73,9 @@ fn controllers_that_fight_over_a_status_back_off_and_name_each_other() {
         let start = std::time::Instant::now();
         let factories = ["one", "two"].map(|name| {
             let lines = Arc::clone(&log);
-            let observer = move |event: &informer_blocking::Observed<'_>| lines.lock().unwrap().push(event.to_string());
+            let observer = move |event: &informer_blocking::monitoring::Observed<'_>| {
+                lines.lock().unwrap().push(event.to_string())
+            };
             let client = Client::connect(cluster.config()).unwrap();
             let factory = Factory::with_options(client, FactoryOptions::observed(Arc::new(observer)));
             let changes = Arc::clone(&changes);

@@ -2,7 +2,7 @@
 #![allow(deprecated)] // `start_with_object` keeps its behaviour
 
 use super::*;
-use informer_runtime::api::RequestReport;
+use informer_runtime::client::api::RequestReport;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 
 const V2: Resource = Resource::namespaced("status.test", "v2", "sites", "Site");
@@ -127,7 +127,7 @@ fn forbidden_migration_warns_once_and_fails_no_reconcile() {
     cluster.apply(WITHOUT_PATCH).unwrap();
     let warnings = Arc::new(Mutex::new(Vec::new()));
     let log = Arc::clone(&warnings);
-    let observer = move |event: &informer_blocking::Observed<'_>| {
+    let observer = move |event: &informer_blocking::monitoring::Observed<'_>| {
         // Kubernetes 1.30 refuses the streaming list.
         if event.is_failure() && !event.to_string().contains("sendInitialEvents") {
             log.lock().unwrap().push(event.to_string());

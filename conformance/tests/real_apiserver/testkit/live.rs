@@ -2,8 +2,9 @@
 
 use super::{MAPS, assert_fails, map};
 use crate::harness::eventually;
+use informer_blocking::DeleteOptions;
 use informer_blocking::prelude::*;
-use informer_blocking::{DeleteOptions, PropagationPolicy};
+use informer_blocking::requests::PropagationPolicy;
 use informer_testkit::{Cluster, Fault, PodState};
 use serde_json::{Value, json};
 use std::process::Command;

@@ -135,7 +135,7 @@ pub trait Caches {
 }
 
 /// What to do with a queued key.
-enum Decision {
+enum KeyAction {
     Run,
     Hold(HoldReason),
     Drop(DropReason),
@@ -225,7 +225,7 @@ impl<W> Admission<W> {
     ) {
         let mut keys = self.held.remove(&reason).unwrap_or_default();
         keys.retain(|key, trigger| {
-            let stays = matches!(self.decide(now, key, caches), Decision::Hold(new) if new == reason);
+            let stays = matches!(self.decide(now, key, caches), KeyAction::Hold(new) if new == reason);
             if stays {
                 return true;
             }
@@ -245,14 +245,14 @@ impl<W> Admission<W> {
         // An event queues a key even while it is held.
         let (earlier_reason, first_trigger) = self.remove_held(key).unzip();
         match self.decide(now, key, caches) {
-            Decision::Run => return true,
-            Decision::Hold(reason) => {
+            KeyAction::Run => return true,
+            KeyAction::Hold(reason) => {
                 self.held.entry(reason).or_default().insert(key.clone(), first_trigger.unwrap_or(trigger));
                 if earlier_reason != Some(reason) {
                     self.events.push((key.clone(), KeyEvent::Held(reason)));
                 }
             }
-            Decision::Drop(reason) => self.events.push((key.clone(), KeyEvent::Dropped(reason))),
+            KeyAction::Drop(reason) => self.events.push((key.clone(), KeyEvent::Dropped(reason))),
         }
         false
     }
@@ -263,20 +263,20 @@ impl<W> Admission<W> {
     }
 
     /// Follows the diagram of the [module](self). It also advances the key's waits for its writes.
-    fn decide(&mut self, now: Time, key: &Key, caches: &mut impl Caches<Write = W>) -> Decision {
+    fn decide(&mut self, now: Time, key: &Key, caches: &mut impl Caches<Write = W>) -> KeyAction {
         if caches.is_outside_shard(key) {
-            Decision::Drop(DropReason::OtherShard)
+            KeyAction::Drop(DropReason::OtherShard)
         } else if !caches.is_namespace_ready(key) {
             match caches.is_namespace_watched(key) {
-                true => Decision::Hold(HoldReason::Namespace),
-                false => Decision::Drop(DropReason::NamespaceNotWatched),
+                true => KeyAction::Hold(HoldReason::Namespace),
+                false => KeyAction::Drop(DropReason::NamespaceNotWatched),
             }
         } else if self.writes.poll(now, key, caches, &mut self.events) {
-            Decision::Hold(HoldReason::OwnWrites)
+            KeyAction::Hold(HoldReason::OwnWrites)
         } else if caches.is_undecodable(key) {
-            Decision::Hold(HoldReason::Undecodable)
+            KeyAction::Hold(HoldReason::Undecodable)
         } else {
-            Decision::Run
+            KeyAction::Run
         }
     }
 

@@ -1,14 +1,14 @@
 //! Lends a ring's first entry to its handler, so that the handler needs the lock once for a batch or a snapshot.
 //!
 //! ```text
-//! turn ──► the handler reads its Walk without the lock ──► walked, any number of times ──► recall
+//! turn ──► the handler reads its Cursor without the lock ──► walked, any number of times ──► recall
 //! ```
 //!
 //! The entry stays in the ring meanwhile. After a recall, what the handler has not reached is buffered as before, and
 //! can be merged.
 
 use super::{Delivery, Ring, Turn};
-use crate::listener::cursor::{Walk, next_initial_add, next_resync_update};
+use crate::listener::cursor::{Cursor, next_initial_add, next_resync_update};
 use crate::listener::entry::RingEntry;
 
 impl<T> Ring<T> {
@@ -25,39 +25,39 @@ impl<T> Ring<T> {
         if let Some(walk) = self.lend() {
             self.borrowed = true;
             self.idle = false;
-            return Some(Turn::Walk(walk));
+            return Some(Turn::Cursor(walk));
         }
         if let Some(walk) = self.pop_last_of_batch() {
             self.idle = false;
             self.resume_if_drained();
-            return Some(Turn::Walk(walk));
+            return Some(Turn::Cursor(walk));
         }
         Some(match self.pop()? {
-            Delivery::Notification(notification) => Turn::Walk(Walk::one(notification)),
+            Delivery::Notification(notification) => Turn::Cursor(Cursor::one(notification)),
             Delivery::Synced => Turn::Synced,
         })
     }
 
     /// Lends the front entry to the handler as a cursor, if it is a batch or a snapshot that can be read outside the
     /// lock.
-    fn lend(&mut self) -> Option<Walk<T>> {
+    fn lend(&mut self) -> Option<Cursor<T>> {
         if self.disconnected {
             return None;
         }
         match self.entries.front_mut()? {
             RingEntry::Batch { batch, at } if !self.full => {
-                let walk = Walk::batch(batch.clone(), *at, self.recreated);
+                let walk = Cursor::batch(batch.clone(), *at, self.recreated);
                 self.buffered -= walk.place() - *at;
                 *at = walk.place();
                 Some(walk)
             }
             RingEntry::Replay(position) => {
                 let added = next_initial_add(&position.snapshot, &mut position.at)?;
-                Some(Walk::replay(position.snapshot.clone(), position.at, added))
+                Some(Cursor::replay(position.snapshot.clone(), position.at, added))
             }
             RingEntry::Resync(position) => {
                 let repeat = next_resync_update(&position.snapshot, &mut position.at)?;
-                Some(Walk::resync(position.snapshot.clone(), position.at, repeat))
+                Some(Cursor::resync(position.snapshot.clone(), position.at, repeat))
             }
             RingEntry::Batch { .. }
             | RingEntry::Change(_)
@@ -69,7 +69,7 @@ impl<T> Ring<T> {
 
     /// Pops the last notification of a batch together with the batch. This may be the last handle, and its objects must
     /// not be dropped here, under the caller's lock.
-    fn pop_last_of_batch(&mut self) -> Option<Walk<T>> {
+    fn pop_last_of_batch(&mut self) -> Option<Cursor<T>> {
         let Some(RingEntry::Batch { batch, at }) = self.entries.front() else { return None };
         let (next, _) = self.recreated.step(batch, *at);
         if self.disconnected || next < batch.len() {
@@ -77,7 +77,7 @@ impl<T> Ring<T> {
         }
         let Some(RingEntry::Batch { batch, at }) = self.pop_entry() else { return None };
         self.buffered -= batch.len() - at;
-        Some(Walk::batch(batch, at, self.recreated))
+        Some(Cursor::batch(batch, at, self.recreated))
     }
 
     /// True if the handler has a cursor that has not been recalled.

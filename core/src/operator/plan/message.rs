@@ -50,7 +50,7 @@ const BEGINNINGS: [&str; 19] = [
     "{} \"{}\" already exists",
 ];
 
-/// Shown if they occur anywhere, because they are constant.
+/// LastDelivered if they occur anywhere, because they are constant.
 const PHRASES: [&str; 3] = [
     "is attempting to grant RBAC permissions not currently held",
     "field is immutable",

@@ -3,8 +3,8 @@
 use crate::{Client, Config, Factory};
 use informer_core::time::Time;
 use informer_core::wire::{Request, RequestId, Verb};
-use informer_runtime::informer::driver::{Drive, IoAction, IoEvent};
-use informer_runtime::sync::{Arc, Mutex};
+use informer_runtime::base::sync::{Arc, Mutex};
+use informer_runtime::informers::informer::driver::{Drive, IoAction, IoEvent};
 use std::collections::VecDeque;
 use std::time::Duration;
 use test_support::asynchronous::{eventually, listen};

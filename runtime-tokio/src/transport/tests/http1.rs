@@ -3,9 +3,9 @@
 use crate::transport::socket::{Stream, TokioSocket};
 use informer_core::Resource;
 use informer_runtime::Config;
-use informer_runtime::api::ApiRequest;
-use informer_runtime::executor::Http1Connection;
-use informer_runtime::transport::request::Outgoing;
+use informer_runtime::adapters::executor::Http1Connection;
+use informer_runtime::client::api::ApiRequest;
+use informer_runtime::client::transport::request::Outgoing;
 use std::future::poll_fn;
 use std::io;
 use std::pin::{Pin, pin};

@@ -1,8 +1,8 @@
 //! The idle pool, on a paused clock.
 
 use crate::time::EXECUTOR;
-use informer_runtime::executor::Pool;
-use informer_runtime::transport::idle_pool::IDLE_FOR;
+use informer_runtime::adapters::executor::Pool;
+use informer_runtime::client::transport::idle_pool::IDLE_FOR;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::runtime::Handle;

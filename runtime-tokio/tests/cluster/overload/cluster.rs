@@ -2,8 +2,12 @@
 
 use informer_runtime::__private::ExternalRequest;
 use informer_tokio::__private::external_client;
+use informer_tokio::RunningController;
+use informer_tokio::monitoring::Observed;
+use informer_tokio::objects::Version;
 use informer_tokio::prelude::*;
-use informer_tokio::{Change, FedSpec, Feeder, Observed, RunningController, Version, mapped};
+use informer_tokio::sources::{Change, FedSpec, Feeder};
+use informer_tokio::triggers::mapped;
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};

@@ -3,11 +3,11 @@
 use super::shared::AsyncFactory;
 use super::task::Executor;
 use super::time_slice::TimeSlice;
-use crate::controller::{Context, ControllerBuilder, ControllerCore, Work};
-use crate::guard::{self, Quiet};
-use crate::handler::HandlerLoop;
-use crate::informer::InformerHandle;
-use crate::sync::{Arc, Lives, Weak};
+use crate::base::guard::{self, CatchDropPanic};
+use crate::base::sync::{Arc, WaitGroup, Weak};
+use crate::informers::handler::HandlerLoop;
+use crate::informers::informer::InformerHandle;
+use crate::operators::controller::{Context, ControllerBuilder, ControllerCore, Work};
 use futures_core::Stream;
 use informer_core::controller::{Outcome, ReconcileError};
 use informer_core::{Key, Object};
@@ -26,7 +26,7 @@ pub struct Workers {
     /// The queue and its counters.
     pub core: Arc<ControllerCore>,
     /// Counts the tasks.
-    pub lives: Arc<Lives>,
+    pub wait_group: Arc<WaitGroup>,
     /// Spawns the tasks.
     pub factory: Arc<AsyncFactory>,
 }
@@ -58,21 +58,21 @@ impl Workers {
         for source in sources {
             factory.spawn_handler(is_over(), source);
         }
-        let lives = Arc::new(Lives::default());
-        core.set_adapter(&factory, &lives);
+        let wait_group = Arc::new(WaitGroup::default());
+        core.set_adapter(&factory, &wait_group);
         let pool = Arc::new(Pool {
             core: Arc::clone(&core),
-            lives: Arc::clone(&lives),
+            wait_group: Arc::clone(&wait_group),
             factory: Arc::downgrade(&factory),
             executor,
             primary: primary.clone(),
-            reconcile: Quiet::new(reconcile),
+            reconcile: CatchDropPanic::new(reconcile),
         });
         for _ in 0..core.permanent_workers() {
             add_worker(&pool);
         }
-        factory.spawn(Some(lives.enter()), is_over(), report_overdue(executor, Arc::clone(&core)));
-        Workers { core, lives, factory }
+        factory.spawn(Some(wait_group.enter()), is_over(), report_overdue(executor, Arc::clone(&core)));
+        Workers { core, wait_group, factory }
     }
 
     /// Spawns the task of an added source.
@@ -92,7 +92,7 @@ impl Workers {
         let core = Arc::clone(&self.core);
         let stopped = Arc::clone(&self.core);
         let forward = guard::guarded(forward(self.factory.executor, core, keys));
-        self.factory.spawn(Some(self.lives.enter()), move || stopped.is_stopped(), async { _ = forward.await });
+        self.factory.spawn(Some(self.wait_group.enter()), move || stopped.is_stopped(), async { _ = forward.await });
     }
 
     /// Waits until the tasks have ended. Dropping the future stops them.
@@ -108,13 +108,13 @@ impl Workers {
             }
         }
         let running = StopOnDrop(self);
-        let lives = &running.0.lives;
+        let wait_group = &running.0.wait_group;
         loop {
-            let seen = lives.signal().generation();
-            if lives.count() == 0 {
+            let seen = wait_group.signal().generation();
+            if wait_group.count() == 0 {
                 return;
             }
-            lives.signal().past(seen).await;
+            wait_group.signal().past(seen).await;
         }
     }
 }
@@ -122,11 +122,11 @@ impl Workers {
 /// What the workers of a controller share.
 struct Pool<T, F> {
     core: Arc<ControllerCore>,
-    lives: Arc<Lives>,
+    wait_group: Arc<WaitGroup>,
     factory: Weak<AsyncFactory>,
     executor: &'static dyn Executor,
     primary: InformerHandle<T>,
-    reconcile: Quiet<F>,
+    reconcile: CatchDropPanic<F>,
 }
 
 fn add_worker<T, F, Fut>(pool: &Arc<Pool<T, F>>)
@@ -137,7 +137,7 @@ where
 {
     let Some(factory) = pool.factory.upgrade() else { return };
     let core = Arc::clone(&pool.core);
-    factory.spawn(Some(pool.lives.enter()), move || core.is_stopped(), work(Arc::clone(pool)));
+    factory.spawn(Some(pool.wait_group.enter()), move || core.is_stopped(), work(Arc::clone(pool)));
 }
 
 /// The loop of one worker task: reconciles keys until the controller stops or retires the worker.

@@ -1,14 +1,14 @@
 //! Opens a connection: the socket, then the handshakes that the [`Route`] lists.
 
 use super::socket::{Network, Socket};
-use crate::config::{HttpVersion, Pings};
-use crate::sync::Arc;
-use crate::transport::connect::{refused, shares};
-use crate::transport::dual_stack::{Dialed, FALLBACK_DELAY, Failure, Families, Family};
-use crate::transport::error::Fault;
-use crate::transport::request::Outgoing;
-use crate::transport::route::{Handshake, Route};
-use crate::transport::tunnel::Step;
+use crate::base::sync::Arc;
+use crate::client::config::{HttpVersion, Pings};
+use crate::client::transport::connect::{refused, shares};
+use crate::client::transport::dual_stack::{Dialed, FALLBACK_DELAY, Failure, Families, Family};
+use crate::client::transport::error::Fault;
+use crate::client::transport::request::Outgoing;
+use crate::client::transport::route::{Handshake, Route};
+use crate::client::transport::tunnel::Step;
 use std::future::poll_fn;
 use std::io;
 use std::pin::pin;

@@ -15,8 +15,8 @@
 use super::inbox::{Event, InFlight, Inbox};
 use super::request;
 use super::shared::AsyncFactory;
-use crate::informer::driver::{Drive, GATHER, IoAction, IoEvent};
-use crate::sync::{Arc, Signal};
+use crate::base::sync::{Arc, Signal};
+use crate::informers::informer::driver::{Drive, GATHER, IoAction, IoEvent};
 use informer_core::time::{Deadline, Time};
 use informer_core::wire::{Request, RequestId};
 use std::collections::BTreeMap;

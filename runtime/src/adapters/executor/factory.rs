@@ -4,12 +4,12 @@ use super::driver::drive;
 use super::runtime_end::WarnIfAborted;
 use super::shared::AsyncFactory;
 use super::task::Spawner;
-use crate::error::Error;
-use crate::factory::waits::{CatchUpWait, SyncWait, Wait};
-use crate::guard;
-use crate::informer::driver::Drive;
-use crate::informer::{ForAdapters, InformerHandle};
-use crate::sync::{Arc, Lives};
+use crate::base::error::Error;
+use crate::base::guard;
+use crate::base::sync::{Arc, WaitGroup};
+use crate::informers::factory::waits::{CatchUpWait, SyncWait, Wait};
+use crate::informers::informer::driver::Drive;
+use crate::informers::informer::{ForAdapters, InformerHandle};
 use std::time::Duration;
 
 impl AsyncFactory {
@@ -67,7 +67,7 @@ impl AsyncFactory {
         guard::refuse_inside("stop()")?;
         self.request_stop();
         let deadline = self.executor.deadline(timeout);
-        self.wait_stopped(self.core.lives(), timeout).await?;
+        self.wait_stopped(self.core.wait_group(), timeout).await?;
         // The tasks of HTTP/2 connections belong to the client, and end with their last stream.
         self.executor.timeout_at(deadline, self.transport.wait_closed()).await.ok_or(Error::StillRunning(1))
     }
@@ -81,10 +81,10 @@ impl AsyncFactory {
         guard::refuse_inside("stop()")?;
         informer.request_stop();
         self.discard_obsolete();
-        self.wait_stopped(informer.lives(), timeout).await
+        self.wait_stopped(informer.wait_group(), timeout).await
     }
 
-    async fn wait_stopped(&self, wait_group: &Lives, timeout: Duration) -> Result<(), Error> {
+    async fn wait_stopped(&self, wait_group: &WaitGroup, timeout: Duration) -> Result<(), Error> {
         self.executor.wait_none(wait_group, timeout).await.inspect_err(|_| self.core.report_stuck_handlers())
     }
 

@@ -4,9 +4,9 @@
 //! makes the server wait. Nothing polls an idle connection, so it is checked before it is reused.
 
 use super::socket::Socket;
-use crate::transport::error::Fault;
-use crate::transport::http1::{Exchange, Part};
-use crate::transport::request::{Outgoing, Unanswered};
+use crate::client::transport::error::Fault;
+use crate::client::transport::http1::{Exchange, Part};
+use crate::client::transport::request::{Outgoing, Unanswered};
 use bytes::Bytes;
 use informer_core::wire::Head;
 use std::future::poll_fn;

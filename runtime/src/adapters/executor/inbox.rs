@@ -6,7 +6,7 @@
 //! InFlight  ─── pause and cancel: Control ───►  ResponseSink
 //! ```
 
-use crate::sync::{Arc, Mutex};
+use crate::base::sync::{Arc, Mutex};
 use bytes::Bytes;
 use informer_core::reflector::End;
 use informer_core::wire::{Head, RequestId};

@@ -1,8 +1,8 @@
 //! [`AsyncItems`]: polls an acknowledged stream, with a timer for its retries.
 
 use super::task::{Executor, Sleep};
-use crate::events::acked::{Item, ItemSource, NextItem};
-use crate::sync::Place;
+use crate::base::sync::Place;
+use crate::informers::events::acked::{Item, ItemSource, NextItem};
 use std::task::{Context, Poll, ready};
 use std::time::Instant;
 

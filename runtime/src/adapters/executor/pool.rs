@@ -1,8 +1,8 @@
 //! [`Pool`]: idle HTTP/1.1 connections, and the task that closes them when [`Idle`] says they have expired.
 
 use super::task::Executor;
-use crate::sync::{Arc, Mutex, Signal, Weak};
-use crate::transport::idle_pool::Idle;
+use crate::base::sync::{Arc, Mutex, Signal, Weak};
+use crate::client::transport::idle_pool::Idle;
 use std::time::Instant;
 
 /// Idle connections. The pool has a timer task only while it holds some.

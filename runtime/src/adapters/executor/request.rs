@@ -2,10 +2,10 @@
 
 use super::inbox::ResponseSink;
 use super::shared::AsyncFactory;
-use crate::guard::guarded;
-use crate::informer::source::Source;
-use crate::sync::Arc;
-use crate::transport::error::Fault;
+use crate::base::guard::guarded;
+use crate::base::sync::Arc;
+use crate::client::transport::error::Fault;
+use crate::informers::informer::source::Source;
 use informer_core::reflector::End;
 use informer_core::wire::Request;
 use std::future::poll_fn;

@@ -6,8 +6,8 @@
 
 use super::shared::AsyncFactory;
 use super::task::BoxFuture;
-use crate::observe::Observed;
-use crate::sync::{Arc, Weak};
+use crate::base::observe::Observed;
+use crate::base::sync::{Arc, Weak};
 use std::pin::Pin;
 use std::sync::atomic::Ordering;
 use std::task::{Context, Poll};

@@ -2,11 +2,11 @@
 
 use super::inbox::ResponseSink;
 use super::task::{BoxFuture, Executor, Spawner};
-use crate::factory::FactoryCore;
-use crate::sync::Arc;
-use crate::sync::Life;
-use crate::sync::deferred_spawn::Launch;
-use crate::transport::error::Fault;
+use crate::base::sync::Arc;
+use crate::base::sync::WaitGroupGuard;
+use crate::base::sync::deferred_spawn::DeferredSpawn;
+use crate::client::transport::error::Fault;
+use crate::informers::factory::FactoryCore;
 use informer_core::wire::Request;
 use std::pin::Pin;
 use std::sync::atomic::AtomicBool;
@@ -31,7 +31,7 @@ pub struct AsyncFactory {
     /// The async runtime.
     pub executor: &'static dyn Executor,
     pub(super) transport: Arc<dyn Transport>,
-    pub(super) tasks: Launch<Spawner, Deferred>,
+    pub(super) tasks: DeferredSpawn<Spawner, Deferred>,
     /// The runtime has dropped a driver that had not finished.
     pub(super) has_lost_runtime: AtomicBool,
 }
@@ -40,12 +40,12 @@ pub struct AsyncFactory {
 pub(super) struct Deferred {
     work: BoxFuture<'static>,
     /// Declared after `work`, so that it is dropped after it.
-    wait_guard: Option<Life>,
+    wait_guard: Option<WaitGroupGuard>,
     is_over: Box<dyn Fn() -> bool + Send>,
 }
 
 impl Deferred {
-    fn spawn(self, spawner: &Spawner, of_factory: Life) {
+    fn spawn(self, spawner: &Spawner, of_factory: WaitGroupGuard) {
         spawner(Box::pin(Counted { work: self.work, _wait_guards: (self.wait_guard, of_factory) }));
     }
 }
@@ -53,7 +53,7 @@ impl Deferred {
 /// A running task. Whatever `work` holds is dropped before the task stops being counted.
 struct Counted {
     work: BoxFuture<'static>,
-    _wait_guards: (Option<Life>, Life),
+    _wait_guards: (Option<WaitGroupGuard>, WaitGroupGuard),
 }
 
 impl Future for Counted {
@@ -67,7 +67,13 @@ impl Future for Counted {
 impl AsyncFactory {
     /// Creates a factory that has not started.
     pub fn new(core: FactoryCore, executor: &'static dyn Executor, transport: Arc<dyn Transport>) -> Self {
-        AsyncFactory { core, executor, transport, tasks: Launch::default(), has_lost_runtime: AtomicBool::new(false) }
+        AsyncFactory {
+            core,
+            executor,
+            transport,
+            tasks: DeferredSpawn::default(),
+            has_lost_runtime: AtomicBool::new(false),
+        }
     }
 
     /// Spawns a task that is counted by the factory and by the wait group of `wait_guard`.
@@ -75,13 +81,13 @@ impl AsyncFactory {
     /// Before the factory starts, the task is queued, and is discarded if `is_over` becomes true. After a stop it is dropped.
     pub fn spawn(
         &self,
-        wait_guard: Option<Life>,
+        wait_guard: Option<WaitGroupGuard>,
         is_over: impl Fn() -> bool + Send + 'static,
         work: impl Future<Output = ()> + Send + 'static,
     ) {
         self.discard_obsolete();
         let task = Deferred { work: Box::pin(work), wait_guard, is_over: Box::new(is_over) };
-        if let Some((spawner, task, counted)) = self.tasks.run(task, self.core.lives()) {
+        if let Some((spawner, task, counted)) = self.tasks.run(task, self.core.wait_group()) {
             task.spawn(&spawner, counted);
         }
     }
@@ -93,7 +99,7 @@ impl AsyncFactory {
 
     /// Spawns the queued tasks. The first call chooses the runtime for all later tasks.
     pub(super) fn spawn_queued(&self, spawner: &Spawner) {
-        for (task, counted) in self.tasks.start(Arc::clone(spawner), self.core.lives()) {
+        for (task, counted) in self.tasks.start(Arc::clone(spawner), self.core.wait_group()) {
             task.spawn(spawner, counted);
         }
     }

@@ -1,8 +1,8 @@
 //! The sockets of an async runtime. tokio and smol have different IO traits, so each adapter implements these.
 
 use super::task::Executor;
-use crate::config::Pings;
-use crate::transport::route::TlsHandshake;
+use crate::client::config::Pings;
+use crate::client::transport::route::TlsHandshake;
 use std::io;
 use std::net::SocketAddr;
 use std::task::{Context, Poll, Waker};

@@ -1,9 +1,9 @@
 //! [`Executor`]: the tasks and timers of an async runtime, and the waits built on them.
 
-use crate::error::Error;
-use crate::informer::wait::CatchUp;
-use crate::sync::Lives;
-use crate::sync::{Arc, Mutex, deadline};
+use crate::base::error::Error;
+use crate::base::sync::WaitGroup;
+use crate::base::sync::{Arc, Mutex, deadline};
+use crate::informers::informer::wait::CatchUp;
 use std::future::poll_fn;
 use std::pin::{Pin, pin};
 use std::task::{Context, Poll};
@@ -87,7 +87,7 @@ impl dyn Executor {
     /// # Errors
     ///
     /// [`Error::StillRunning`] after `timeout`.
-    pub async fn wait_none(&self, wait_group: &Lives, timeout: Duration) -> Result<(), Error> {
+    pub async fn wait_none(&self, wait_group: &WaitGroup, timeout: Duration) -> Result<(), Error> {
         let deadline = self.deadline(timeout);
         loop {
             let seen = wait_group.signal().generation();

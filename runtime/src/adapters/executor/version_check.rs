@@ -2,8 +2,8 @@
 
 use super::connections::Connections;
 use super::task::BoxFuture;
-use crate::transport::request::Outgoing;
-use crate::transport::version_check::{MAX_RESPONSE_BYTES, RESPONSE_TIMEOUT, Turn, VersionRequest, turn};
+use crate::client::transport::request::Outgoing;
+use crate::client::transport::version_check::{MAX_RESPONSE_BYTES, RESPONSE_TIMEOUT, Turn, VersionRequest, turn};
 use informer_core::wire::Head;
 
 /// Returns the request for the version if `outgoing` must send it. Waits if another list is sending it.

@@ -8,10 +8,10 @@ macro_rules! async_client {
         use crate::time::EXECUTOR;
         use crate::transport::Connector;
         use std::time::{Duration, Instant};
-        use $crate::api::adapter::{Attempt, ClientSettings, Response};
-        use $crate::executor::{Connections, call};
-        use $crate::sync::Arc;
-        use $crate::transport::error::Fault;
+        use $crate::adapters::executor::{Connections, call};
+        use $crate::base::sync::Arc;
+        use $crate::client::api::adapter::{Attempt, ClientSettings, Response};
+        use $crate::client::transport::error::Fault;
         use $crate::{Config, Error};
 
         /// A client of one API server. Clones, and clients derived with the `with_` methods, share its connections.

@@ -14,8 +14,10 @@ macro_rules! __context_ext {
         mod context_ext {
             use super::{Client, EventRecorder};
             use $crate::__private;
-            use $crate::api::adapter::imports::Serialize;
-            use $crate::exports::{AppliedChild, Child, Condition, Context, Error, IntoChild, Key, Obj, Object, Operation};
+            use $crate::client::api::adapter::imports::Serialize;
+            use $crate::adapters::exports::{AppliedChild, Child, Condition, Context, Error, Key, Obj, Object};
+            use $crate::adapters::exports::objects::IntoChild;
+            use $crate::adapters::exports::requests::Operation;
 
             struct Sender(Client);
 
@@ -29,8 +31,8 @@ macro_rules! __context_ext {
                 }
             }
 
-            pub(crate) fn sender<T: Object>(cx: &Context<T>) -> $crate::sync::Arc<dyn __private::SendRequest> {
-                $crate::sync::Arc::new(Sender(cx.client()))
+            pub(crate) fn sender<T: Object>(cx: &Context<T>) -> $crate::base::sync::Arc<dyn __private::SendRequest> {
+                $crate::base::sync::Arc::new(Sender(cx.client()))
             }
 
             pub trait Sealed {}

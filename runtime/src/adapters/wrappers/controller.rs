@@ -8,10 +8,15 @@ macro_rules! controller_methods {
     () => {
         mod common {
             use super::{Controller, RunningController, Workers};
-            use crate::{Context, Error, RateLimiter, SourceHandle, mapped};
-            use crate::{Counts, Informer, Key, Limiter, Mapper, Notification, Obj, Object, Overdue, Predicate};
+            use crate::{Context, Error};
+            use crate::queues::RateLimiter;
+            use crate::triggers::{SourceHandle, mapped};
+            use crate::{Informer, Key, Notification, Obj, Object};
+            use crate::monitoring::{Counts, Overdue};
+            use crate::queues::Limiter;
+            use crate::triggers::{Mapper, Predicate};
             use std::time::Duration;
-            use $crate::controller::ControllerBuilder;
+            use $crate::operators::controller::ControllerBuilder;
 
             /// # Declarations
             ///
@@ -133,9 +138,9 @@ macro_rules! controller_methods {
                 /// - Several namespaces share their slots.
                 #[doc(alias = "canary", alias = "staged")]
                 #[must_use]
-                pub fn rollout(mut self, rollout: $crate::exports::Rollout) -> Self
+                pub fn rollout(mut self, rollout: $crate::adapters::exports::Rollout) -> Self
                 where
-                    T: $crate::api::adapter::imports::Serialize,
+                    T: $crate::client::api::adapter::imports::Serialize,
                 {
                     self.builder = $crate::__private::connecting(self.builder.rollout(rollout), crate::client::sender);
                     self
@@ -163,8 +168,8 @@ macro_rules! controller_methods {
                 #[must_use]
                 pub fn ready_when(
                     mut self,
-                    resource: $crate::exports::Resource,
-                    rule: impl Fn(&$crate::__private::Value) -> $crate::exports::Readiness + Send + Sync + 'static,
+                    resource: $crate::adapters::exports::Resource,
+                    rule: impl Fn(&$crate::__private::Value) -> $crate::adapters::exports::Readiness + Send + Sync + 'static,
                 ) -> Self {
                     self.builder = self.builder.ready_when(resource, rule);
                     self
@@ -230,7 +235,7 @@ macro_rules! controller_methods {
                 /// | Anything without `managedFields` or annotations | One read after a restart, and after a change. |
                 /// | Anything without owner references | Children are not pruned, and their changes run no reconcile. That is logged as a warning. |
                 #[must_use]
-                pub fn manages<U: Object + $crate::api::adapter::imports::Serialize>(
+                pub fn manages<U: Object + $crate::client::api::adapter::imports::Serialize>(
                     mut self,
                     informer: &Informer<U>,
                 ) -> Self {
@@ -511,7 +516,7 @@ macro_rules! controller_methods {
                 /// Returns true once the workers have ended, because the controller or its [`Factory`](crate::Factory) was
                 /// stopped or the last factory was dropped. A controller cannot be restarted.
                 pub fn is_stopped(&self) -> bool {
-                    self.workers.lives.count() == 0
+                    self.workers.wait_group.count() == 0
                 }
 
                 /// Enqueues a key, for example after an event outside the cluster. It has no effect after a stop.
@@ -584,8 +589,8 @@ macro_rules! controller_methods {
                 }
 
                 pub(crate) fn of<T>(cx: &Context<T>) -> Option<Self> {
-                    let (core, lives, factory) = $crate::__private::context_controller(cx)?;
-                    Some(RunningController { workers: Workers { core, lives, factory } })
+                    let (core, wait_group, factory) = $crate::__private::context_controller(cx)?;
+                    Some(RunningController { workers: Workers { core, wait_group, factory } })
                 }
 
                 /// Stops the controller and cancels its running reconciles, without waiting.
@@ -637,9 +642,9 @@ macro_rules! async_controller {
         use crate::{Context, Error, InformerHandle, Key, Object, Outcome, ReconcileError};
         use std::fmt;
         use std::time::Duration;
-        use $crate::controller::ControllerBuilder;
-        use $crate::executor::{AsyncFactory, Workers};
-        use $crate::sync::Arc;
+        use $crate::adapters::executor::{AsyncFactory, Workers};
+        use $crate::base::sync::Arc;
+        use $crate::operators::controller::ControllerBuilder;
 
         /// Builds a controller: which objects it reconciles, and which changes trigger a reconcile.
         ///
@@ -697,7 +702,7 @@ macro_rules! async_controller {
             /// cancel at any `await`. Tasks that it spawned keep running unless dropping their handles cancels them.
             ///
             /// A reconcile that never reaches an `await` cannot be dropped. One second after the deadline it is reported as
-            /// [`Observed::Overdue`](crate::Observed::Overdue) and listed by [`stuck`](RunningController::stuck).
+            /// [`Observed::Overdue`](crate::monitoring::Observed::Overdue) and listed by [`stuck`](RunningController::stuck).
             #[doc(alias = "ReconciliationTimeout")]
             #[must_use]
             pub fn reconcile_deadline(mut self, deadline: Duration) -> Self {
@@ -716,7 +721,7 @@ macro_rules! async_controller {
             ///
             /// The workers are queued until the factory starts. Stopping the factory stops the controller.
             ///
-            /// A factory that is never started is reported as [`Observed::ControllerWaits`](crate::Observed::ControllerWaits),
+            /// A factory that is never started is reported as [`Observed::ControllerWaits`](crate::monitoring::Observed::ControllerWaits),
             /// provided that this method is called inside the async runtime.
             ///
             /// ```no_run
@@ -832,14 +837,14 @@ macro_rules! async_controller {
             ///
             /// [`Error::StillRunning`] after `within`, or [`Error::WouldDeadlock`] inside a handler or reconciler.
             pub async fn wait(&self, within: Duration) -> Result<(), Error> {
-                $crate::guard::refuse_inside("wait()")?;
-                crate::time::EXECUTOR.wait_none(&self.workers.lives, within).await
+                $crate::base::guard::refuse_inside("wait()")?;
+                crate::time::EXECUTOR.wait_none(&self.workers.wait_group, within).await
             }
         }
 
         impl fmt::Debug for RunningController {
             fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                write!(f, "RunningController({} tasks, {:?})", self.workers.lives.count(), self.counts())
+                write!(f, "RunningController({} tasks, {:?})", self.workers.wait_group.count(), self.counts())
             }
         }
     };

@@ -8,13 +8,17 @@ macro_rules! factory_methods {
     ($source:ident, $erase:ident $(, $async:ident $await:ident)?) => {
         mod common {
             use super::Factory;
-            use crate::{Client, Error, FactoryOptions, FedSpec, Feeder, Informer, InformerSpec, Lagging, Leased};
-            use crate::{Health, Object, Resource};
+            use crate::{Client, Error, FactoryOptions, Informer, InformerSpec};
+            use crate::caching::Leased;
+            use crate::monitoring::Lagging;
+            use crate::sources::{FedSpec, Feeder};
+            use crate::{Object, Resource};
+            use crate::monitoring::Health;
             use std::time::Duration;
-            use $crate::sync::Arc;
-            use $crate::sync::Lives;
+            use $crate::base::sync::Arc;
+            use $crate::base::sync::WaitGroup;
 
-            impl $crate::testing::AnyFactory for Factory {
+            impl $crate::operators::testing::AnyFactory for Factory {
                 fn connect(config: $crate::Config) -> Result<Self, Error> {
                     Client::connect(config).map(Factory::new)
                 }
@@ -23,7 +27,7 @@ macro_rules! factory_methods {
                     self.start();
                 }
 
-                fn core(&self) -> &$crate::factory::FactoryCore {
+                fn core(&self) -> &$crate::informers::factory::FactoryCore {
                     &self.inner.core
                 }
             }
@@ -189,7 +193,7 @@ macro_rules! factory_methods {
                 ///
                 /// It syncs when one namespace is listed and each of the others is listed, forbidden, or has failed for
                 /// 30 s. A controller reconciles a key only while its namespace
-                /// [is ready](crate::NamespaceStatus::is_ready) in all such sources.
+                /// [is ready](crate::monitoring::NamespaceStatus::is_ready) in all such sources.
                 ///
                 /// ```
                 #[doc = $crate::doc_use!("DynamicObject, Error, Factory, InformerSpec")]
@@ -218,7 +222,7 @@ macro_rules! factory_methods {
                     &self,
                     spec: InformerSpec<T>,
                     namespaces: impl IntoIterator<Item = impl AsRef<str>>,
-                ) -> Result<(Informer<T>, crate::Namespaces), Error> {
+                ) -> Result<(Informer<T>, crate::caching::Namespaces), Error> {
                     let (handle, namespaces) = self.inner.core.multi_namespace(spec, namespaces)?;
                     Ok((Informer::new(handle, Arc::clone(&self.inner)), namespaces))
                 }
@@ -239,7 +243,7 @@ macro_rules! factory_methods {
                     source: impl crate::$source,
                     spec: InformerSpec<T>,
                 ) -> Result<Informer<T>, Error> {
-                    let source = $crate::informer::source::Source::$erase(source);
+                    let source = $crate::informers::informer::source::Source::$erase(source);
                     Ok(Informer::new(self.inner.core.informer_from(&source, spec)?, Arc::clone(&self.inner)))
                 }
 
@@ -300,8 +304,8 @@ macro_rules! factory_methods {
 
                 /// For tests: the wait group that a stop waits for.
                 #[doc(hidden)]
-                pub fn lives(&self) -> Arc<Lives> {
-                    Arc::clone(self.inner.core.lives())
+                pub fn wait_group(&self) -> Arc<WaitGroup> {
+                    Arc::clone(self.inner.core.wait_group())
                 }
             }
         }
@@ -315,9 +319,9 @@ macro_rules! async_factory {
     ($(#[$doc:meta])*) => {
         use crate::{Client, FactoryOptions};
         use std::fmt;
-        use $crate::executor::AsyncFactory;
-        use $crate::factory::FactoryCore;
-        use $crate::sync::Arc;
+        use $crate::adapters::executor::AsyncFactory;
+        use $crate::informers::factory::FactoryCore;
+        use $crate::base::sync::Arc;
 
         /// Creates, starts and stops informers that share a client. There is one informer per type and scope, however
         /// often it is requested.
@@ -379,7 +383,7 @@ macro_rules! async_factory {
 
             /// Returns how many of this factory's tasks are running.
             pub fn tasks(&self) -> usize {
-                self.inner.core.lives().count()
+                self.inner.core.wait_group().count()
             }
         }
 

@@ -62,16 +62,19 @@ macro_rules! informer_methods {
     ) => {
         mod common {
             use super::{Informer, $events, $items};
-            use crate::{Error, HandlerOptions, InformerHandle, ItemOptions, Key, Lister, Notification, Obj, Registration, Saved, Seen, Version};
+            use crate::{Error, InformerHandle, Key, Lister, Notification, Obj};
+            use crate::caching::{Saved, Seen};
+            use crate::handlers::{HandlerOptions, ItemOptions, Registration};
+            use crate::objects::Version;
             use std::time::Duration;
             use $crate::__private::{AfterSave, ConditionWait, SaveWait, SyncWait, enqueuing_handler, with_filter};
-            use $crate::events::acked::ItemSource;
-            use $crate::informer::ForAdapters;
+            use $crate::informers::events::acked::ItemSource;
+            use $crate::informers::informer::ForAdapters;
             use std::fmt;
             use std::ops::Deref;
-            use $crate::events::filtered;
-            use $crate::sync::Arc;
-            use $crate::workqueue::WorkQueue;
+            use $crate::informers::events::filtered;
+            use $crate::base::sync::Arc;
+            use $crate::informers::workqueue::WorkQueue;
 
             impl<T: Send + Sync + 'static> Informer<T> {
                 /// Adds a handler that enqueues the key of every cached object, and then of each that is added, updated or deleted.
@@ -80,7 +83,7 @@ macro_rules! informer_methods {
                 /// at first and whenever that object changes or is deleted. So a worker should call [`lookup`](crate::Lister::lookup).
                 ///
                 /// Call it before or after the start. The first keys are all enqueued once the handler [has synced](Registration::has_synced).
-                /// It misses no change: if it ever falls behind, the informer [pauses](crate::Overflow::Pause), as for a controller.
+                /// It misses no change: if it ever falls behind, the informer [pauses](crate::handlers::Overflow::Pause), as for a controller.
                 ///
                 /// ```no_run
                 #[doc = $crate::doc_use!("DynamicObject, Informer, queues::WorkQueue")]
@@ -371,16 +374,17 @@ macro_rules! informer_methods {
 #[macro_export]
 macro_rules! async_informer {
     () => {
-        use crate::{Error, EventStream, HandlerOptions, InformerHandle, ItemStream, Notification, Obj, Registration};
+        use crate::{Error, EventStream, InformerHandle, ItemStream, Notification, Obj};
+        use crate::handlers::{HandlerOptions, Registration};
         use std::time::Duration;
         use $crate::__private::{ConditionWait, with_filter};
-        use $crate::events::acked::ItemSource;
-        use $crate::events::filtered_async;
-        use $crate::executor::AsyncFactory;
-        use $crate::handler::HandlerLoop;
-        use $crate::informer::ForAdapters;
-        use $crate::informer::wait::CatchUp;
-        use $crate::sync::Arc;
+        use $crate::informers::events::acked::ItemSource;
+        use $crate::informers::events::filtered_async;
+        use $crate::adapters::executor::AsyncFactory;
+        use $crate::informers::handler::HandlerLoop;
+        use $crate::informers::informer::ForAdapters;
+        use $crate::informers::informer::wait::CatchUp;
+        use $crate::base::sync::Arc;
 
         /// A cache of one resource and scope that notifies handlers of changes.
         ///
@@ -410,7 +414,7 @@ macro_rules! async_informer {
             }
 
             /// Adds a handler, before or after the start. It receives every cached object and then the changes, one at a
-            /// time and in order. If it falls behind, its buffer grows up to a limit: see [`Overflow`](crate::Overflow).
+            /// time and in order. If it falls behind, its buffer grows up to a limit: see [`Overflow`](crate::handlers::Overflow).
             ///
             /// The handler runs on a pool of threads, so it may block. That delays nothing else until the pool
             /// (about 500 threads by default) is exhausted. A panic is counted and the notification is skipped.

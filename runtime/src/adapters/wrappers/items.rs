@@ -10,8 +10,8 @@ macro_rules! async_item_stream {
         use std::future::poll_fn;
         use std::pin::Pin;
         use std::task::{Context, Poll};
-        use $crate::events::acked::{Item, ItemSource};
-        use $crate::executor::AsyncItems;
+        use $crate::adapters::executor::AsyncItems;
+        use $crate::informers::events::acked::{Item, ItemSource};
 
         /// A [`Stream`] of changed keys, each of which must be acknowledged. See [`Item`].
         ///

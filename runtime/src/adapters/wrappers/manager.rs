@@ -36,16 +36,17 @@ macro_rules! manager {
         $crate::__manager_tasks!(blocking);
     };
     (@define $doc_fn:literal, $doc_async:literal, $doc_await:literal, $($async:ident $await:ident)?) => {
-        use crate::{Client, DeleteOptions, DynamicObject, Factory, Key, ListOptions, ObjectList};
+        use crate::{Client, DeleteOptions, DynamicObject, Factory, Key, ListOptions};
+        use crate::requests::ObjectList;
         use crate::{ManagerError, ManagerHandle, ManagerOptions, Plan, StopReason};
         use std::fmt;
         use std::time::{Duration, Instant};
         use $crate::__private::{Host, Job, Pending};
-        use $crate::factory::FactoryCore;
-        use $crate::leader::{Elector, LEASES, LeaseCall};
-        use $crate::manager::{Hooks, ManagerCore};
-        use $crate::sharding::ManagedFactory;
-        use $crate::sync::{Arc, Signal};
+        use $crate::informers::factory::FactoryCore;
+        use $crate::operators::leader::{Elector, LEASES, LeaseCall};
+        use $crate::operators::manager::{Hooks, ManagerCore};
+        use $crate::operators::sharding::ManagedFactory;
+        use $crate::base::sync::{Arc, Signal};
 
         /// Runs an operator's informers, leader election, controllers and [tasks](Self::add_task) until SIGTERM.
         ///
@@ -282,7 +283,7 @@ macro_rules! manager {
                 Box::pin(async move { wait(signal, seen, until)$(.$await)? })
             }
 
-            fn send(&self, operation: $crate::api::Operation<Vec<u8>>, timeout: Duration) -> Pending<'_, Vec<u8>> {
+            fn send(&self, operation: $crate::client::api::Operation<Vec<u8>>, timeout: Duration) -> Pending<'_, Vec<u8>> {
                 Box::pin(async move { self.0.client().clone().timeout(timeout).execute(operation)$(.$await)? })
             }
 

@@ -17,8 +17,8 @@ macro_rules! __reconciler {
             use std::fmt;
             use std::time::Duration;
             use $crate::__private::{self, Functions, Policy, UserFunction};
-            use $crate::api::adapter::imports::Serialize;
-            use $crate::sync::Arc;
+            use $crate::client::api::adapter::imports::Serialize;
+            use $crate::base::sync::Arc;
 
             fn erase<T $(, $Fut: Future<Output = Result<End, ReconcileError>> + Send + 'static)?>(
                 function: impl Fn(Obj<T>, Context<T>) -> $crate::__reconciler!(@returns $($Fut)?) + Send + Sync + 'static,

@@ -6,7 +6,7 @@
 macro_rules! manager_sharding {
     () => {
         use crate::{FactoryOptions, Informer, InformerSpec, Sharding};
-        use $crate::sharding::{LeasePoller, ShardHost};
+        use $crate::operators::sharding::{LeasePoller, ShardHost};
 
         impl Manager {
             /// Splits a controller into shards, and spreads them over the replicas that make the same call.

@@ -5,7 +5,8 @@
 #[macro_export]
 macro_rules! running_informer {
     ($source:ident $(, $async:tt $await:tt)?) => {
-        use crate::{Client, Error, Factory, Informer, InformerSpec, Notification, Registration};
+        use crate::{Client, Error, Factory, Informer, InformerSpec, Notification};
+        use crate::handlers::Registration;
         use std::fmt;
         use std::ops::Deref;
         use std::time::Duration;

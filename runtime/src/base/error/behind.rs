@@ -20,7 +20,7 @@ pub struct Behind {
     pub populated: bool,
     /// Why the wait ended.
     pub why: Why,
-    /// The handlers that [block the informer](crate::informer::InformerHandle::held_up_by).
+    /// The handlers that [block the informer](crate::informers::informer::InformerHandle::held_up_by).
     pub held_up_by: Vec<String>,
     /// What failed since the informer's last success, if anything.
     pub failure: Option<Failure>,

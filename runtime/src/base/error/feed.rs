@@ -7,7 +7,7 @@ use std::fmt;
 #[non_exhaustive]
 pub enum Refusal {
     /// A handler's [`Overflow::Pause`](informer_core::listener::Overflow::Pause) buffer is full.
-    /// [`wait_room`](crate::informer::manual::Feeder::wait_room) and `room` wait until it has room.
+    /// [`wait_room`](crate::informers::informer::manual::Feeder::wait_room) and `room` wait until it has room.
     Full {
         /// The handler's name.
         handler: String,

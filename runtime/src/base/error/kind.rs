@@ -10,7 +10,7 @@ use informer_core::__private::errors::may_be_applied;
 /// applied.
 ///
 /// ```
-/// # use informer_runtime::exports as informer_tokio;
+/// # use informer_runtime::adapters::exports as informer_tokio;
 /// use informer_tokio::{Error, ErrorKind};
 ///
 /// fn may_have_been_applied(error: &Error) -> bool {
@@ -106,8 +106,8 @@ impl Error {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::api::{ApiError, ApiRequest};
-    use crate::transport::error::Fault;
+    use crate::client::api::{ApiError, ApiRequest};
+    use crate::client::transport::error::Fault;
     use informer_core::{DynamicObject, Key, Resource};
     use std::io;
 

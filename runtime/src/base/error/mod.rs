@@ -32,7 +32,7 @@ use std::fmt;
 /// To handle a failed API call, use predicates such as [`is_not_found`](Self::is_not_found), or match on [`kind`](Self::kind).
 ///
 /// ```
-/// # use informer_runtime::exports as informer_tokio;
+/// # use informer_runtime::adapters::exports as informer_tokio;
 /// use informer_tokio::Error;
 ///
 /// fn describe(error: &Error) -> &'static str {
@@ -132,7 +132,7 @@ pub enum Error {
     NameTaken(String),
     /// A call about children came too early or too late: an object has changed or is being deleted.
     TryAgain(String),
-    /// A child or tracked read needs this [optional](crate::informer::InformerSpec::optional) resource, which is not installed.
+    /// A child or tracked read needs this [optional](crate::informers::informer::InformerSpec::optional) resource, which is not installed.
     NotInstalled(String),
     /// `save` or `drain_and_save` has timed out. The previous saved state is still safe to use.
     #[non_exhaustive]
@@ -150,7 +150,7 @@ pub enum Error {
 pub struct Lagging {
     /// The resource and scope that the informer reads.
     pub subject: String,
-    /// True if it reads no server, but is [fed](crate::informer::manual).
+    /// True if it reads no server, but is [fed](crate::informers::informer::manual).
     pub fed: bool,
     /// Whether the factory has been started since the informer was requested.
     pub started: bool,
@@ -194,7 +194,7 @@ impl Error {
         matches!(self, Error::Api(refused) if refused.is_not_found())
     }
 
-    /// True if `apply_child` or a tracked read failed because its [optional](crate::informer::InformerSpec::optional) resource is
+    /// True if `apply_child` or a tracked read failed because its [optional](crate::informers::informer::InformerSpec::optional) resource is
     /// not installed. The reconciler can continue without it, and runs again when the resource appears.
     #[doc(alias = "IsNoMatchError")]
     pub fn is_not_installed(&self) -> bool {
@@ -362,9 +362,9 @@ impl From<KeyError> for Error {
 mod tests {
     use super::*;
     use crate::Config;
-    use crate::api::ApiRequest;
-    use crate::error::{Wanted, Why};
-    use crate::transport::error::Fault;
+    use crate::base::error::{Wanted, Why};
+    use crate::client::api::ApiRequest;
+    use crate::client::transport::error::Fault;
     use informer_core::controller::ReconcileError;
     use informer_core::informer::registry::{Fingerprint, Registry, Scope};
     use informer_core::lister::PageToken;

@@ -19,7 +19,7 @@
 //!
 //! The record is thread-local. Each blocking call checks it before it waits.
 
-use crate::sync::{Arc, thread_local};
+use crate::base::sync::{Arc, thread_local};
 use std::cell::RefCell;
 use std::fmt;
 use std::marker::PhantomData;

@@ -8,11 +8,11 @@ mod task;
 
 pub use task::{Guarded, guarded};
 
-pub use drop::Quiet;
+pub use drop::CatchDropPanic;
 pub(crate) use drop::{drop_catching_panic, drop_each};
 
-use crate::error::Error;
-use crate::sync::thread_local;
+use crate::base::error::Error;
+use crate::base::sync::thread_local;
 use informer_core::decode::Guard;
 use lock_order::Level;
 use std::any::Any;

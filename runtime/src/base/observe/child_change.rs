@@ -5,7 +5,7 @@ use std::fmt;
 
 /// A deletion, recreation, adoption or repair of a child. `Display` is a line for a log or an Event.
 ///
-/// A reconciler gets them from [`Context::child_changes`](crate::controller::Context::child_changes).
+/// A reconciler gets them from [`Context::child_changes`](crate::operators::controller::Context::child_changes).
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ChildChange {

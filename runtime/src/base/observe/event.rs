@@ -2,7 +2,7 @@
 
 use super::child_change::ChildChange;
 use super::election::ElectionEvent;
-use crate::error::Lagging;
+use crate::base::error::Lagging;
 use informer_core::Escaped;
 use informer_core::controller::{Finished, Overdue, OwnerScopeError, Verdict};
 use informer_core::informer::Notice;
@@ -17,7 +17,7 @@ use std::fmt;
 /// Events also go to `tracing`. A program without a subscriber can print the failures itself:
 ///
 /// ```
-/// # use informer_runtime::factory::FactoryOptions;
+/// # use informer_runtime::informers::factory::FactoryOptions;
 /// use std::sync::Arc;
 ///
 /// let options = FactoryOptions::observed(Arc::new(|observed| {
@@ -52,7 +52,7 @@ pub enum Observed<'a> {
     Reconcile(&'a Finished),
     /// A reconcile that cannot be cancelled is past its deadline. It keeps its key and its worker. Reported once.
     Overdue(&'a Overdue),
-    /// A controller has waited longer than [`GATE_PATIENCE`](crate::controller::GATE_PATIENCE) for a source, perhaps
+    /// A controller has waited longer than [`GATE_PATIENCE`](crate::operators::controller::GATE_PATIENCE) for a source, perhaps
     /// because `start()` was not called after requesting it. Reported once; the controller starts when its sources are
     /// ready.
     ControllerWaits {
@@ -73,7 +73,7 @@ pub enum Observed<'a> {
     },
     /// An object has an invalid owner reference, so no key was enqueued. Reported for each change to the object.
     OwnerScope(&'a OwnerScopeError),
-    /// A [`MutationCheck`](crate::cache::mutation_detector::MutationCheck) found that a cached object was modified.
+    /// A [`MutationCheck`](crate::informers::cache::mutation_detector::MutationCheck) found that a cached object was modified.
     Mutated {
         /// What the informer reads.
         subject: &'a str,
@@ -103,7 +103,7 @@ pub enum Observed<'a> {
     /// A warning that has no variant of its own. The text is for a log, so do not match on it. It reports:
     ///
     /// - A setting without effect, in [the environment](crate::Config::ignored) or in an
-    ///   [`InformerSpec`](crate::informer::InformerSpec), or a controller's `workers(0)`.
+    ///   [`InformerSpec`](crate::informers::informer::InformerSpec), or a controller's `workers(0)`.
     /// - A source that was added to a running controller, and is late to sync, has only one shard, or has several
     ///   namespaces of a member cluster.
     /// - A cache that is slow to catch up for a new leader, and whether the controllers wait for that cache.
@@ -301,7 +301,7 @@ pub enum HandlerCall<'a> {
     Updated(KeyRef<'a>),
     /// An object that was deleted.
     Deleted(KeyRef<'a>),
-    /// The end of the initial state: [`HandlerOptions::on_synced`](crate::handler::HandlerOptions::on_synced).
+    /// The end of the initial state: [`HandlerOptions::on_synced`](crate::informers::handler::HandlerOptions::on_synced).
     Synced,
 }
 

@@ -8,28 +8,28 @@ pub(crate) mod trace;
 pub(crate) mod tracing;
 pub(crate) mod undecodable;
 
-pub use crate::clock::WallClock;
+pub use crate::base::clock::WallClock;
 #[doc(hidden)]
-pub use crate::clock::{AsyncRuntime, Clock, random_seed};
+pub use crate::base::clock::{AsyncRuntime, Clock, random_seed};
 pub use child_change::{ChildAction, ChildChange};
 pub use election::ElectionEvent;
 pub use event::{Awaited, HandlerCall, Observed};
 
-use crate::guard;
-use crate::sync::Arc;
+use crate::base::guard;
+use crate::base::sync::Arc;
 use informer_core::wire::Request;
 use std::io;
 
 /// Reports an event to `tracing` and to the observer, if there is one. Requests and notices are traced separately, in
 /// their informer's span.
 pub(crate) fn notify_observer(observer: Option<&Observer>, observed: &Observed<'_>) {
-    crate::observe::tracing::observed(observed);
+    crate::base::observe::tracing::observed(observed);
     call_observer(observer, observed);
 }
 
 /// Like [`notify_observer`], but logs the event only for debugging, because another warning covers it.
 pub(crate) fn notify_observer_without_warning(observer: Option<&Observer>, observed: &Observed<'_>) {
-    crate::observe::tracing::debug(observed);
+    crate::base::observe::tracing::debug(observed);
     call_observer(observer, observed);
 }
 

@@ -1,6 +1,6 @@
 //! [`PanicLog`]: the panics that a factory has caught, for `informer-testkit`.
 
-use crate::sync::Mutex;
+use crate::base::sync::Mutex;
 use informer_core::Key;
 use std::collections::BTreeMap;
 

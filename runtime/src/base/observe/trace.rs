@@ -1,6 +1,6 @@
 //! [`Trace`]: what the last reconcile of each key did, for `informer-testkit`. It records nothing until it is enabled.
 
-use crate::sync::Mutex;
+use crate::base::sync::Mutex;
 use informer_core::Key;
 use informer_core::controller::Verdict;
 use std::cell::RefCell;

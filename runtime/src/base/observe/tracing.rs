@@ -3,9 +3,9 @@
 //! Each informer has a span that names its collection. Fields hold phases, codes, reasons and delays, never a header, a token
 //! or an object.
 
-use crate::error::ConfigError;
-use crate::guard;
-use crate::observe::Observed;
+use crate::base::error::ConfigError;
+use crate::base::guard;
+use crate::base::observe::Observed;
 use informer_core::__private::controller::failure_cause;
 use informer_core::controller::Run;
 use informer_core::informer::Notice;
@@ -14,9 +14,6 @@ use informer_core::wire::Request;
 use informer_core::{Escaped, Resource};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-
-/// The target of release 0.1.0, which log filters match.
-const TARGET: &str = "informer_runtime::trace::on";
 
 /// Ignores a panic of the subscriber. The panic hook has printed it.
 fn catching_panic(trace: impl FnOnce()) {
@@ -31,28 +28,24 @@ pub(crate) fn observed(observed: &Observed<'_>) {
         | Observed::Resumed { .. }
         | Observed::ChildChanged { .. }
         | Observed::RolloutChanged { .. } => {
-            catching_panic(|| tracing::info!(target: TARGET, "{observed}"));
+            catching_panic(|| tracing::info!("{observed}"));
         }
         Observed::HandlerOverflowed { server, .. } => {
-            catching_panic(|| tracing::error!(target: TARGET, server, "{observed}"));
+            catching_panic(|| tracing::error!(server, "{observed}"));
         }
         Observed::SlowHandler { server, .. } | Observed::HandlerStuck { server, .. } => {
-            catching_panic(|| tracing::warn!(target: TARGET, server, "{observed}"));
+            catching_panic(|| tracing::warn!(server, "{observed}"));
         }
-        Observed::SavedAhead { .. } | Observed::KeyHeld { .. } => {
-            catching_panic(|| tracing::warn!(target: TARGET, "{observed}"))
-        }
-        Observed::Election { .. } if !observed.is_failure() => {
-            catching_panic(|| tracing::info!(target: TARGET, "{observed}"))
-        }
+        Observed::SavedAhead { .. } | Observed::KeyHeld { .. } => catching_panic(|| tracing::warn!("{observed}")),
+        Observed::Election { .. } if !observed.is_failure() => catching_panic(|| tracing::info!("{observed}")),
         Observed::Reconcile(finished) => catching_panic(|| {
             let controller = Some(&*finished.controller).filter(|name| !name.is_empty());
             if observed.is_failure() {
                 let key = finished.key.as_str();
                 let error = failure_cause(&finished.verdict);
-                tracing::warn!(target: TARGET, controller, key, attempt = finished.attempt, error, "{observed}");
+                tracing::warn!(controller, key, attempt = finished.attempt, error, "{observed}");
             } else {
-                tracing::debug!(target: TARGET, controller, "{observed}");
+                tracing::debug!(controller, "{observed}");
             }
         }),
         Observed::Election { .. }
@@ -77,9 +70,9 @@ pub(crate) fn observed(observed: &Observed<'_>) {
         | Observed::Mutated { .. } => {
             catching_panic(|| {
                 if observed.is_failure() {
-                    tracing::warn!(target: TARGET, "{observed}");
+                    tracing::warn!("{observed}");
                 } else {
-                    tracing::debug!(target: TARGET, "{observed}");
+                    tracing::debug!("{observed}");
                 }
             });
         }
@@ -88,14 +81,13 @@ pub(crate) fn observed(observed: &Observed<'_>) {
 
 /// Logs an event for debugging, even if it is a failure.
 pub(super) fn debug(observed: &Observed<'_>) {
-    catching_panic(|| tracing::debug!(target: TARGET, "{observed}"));
+    catching_panic(|| tracing::debug!("{observed}"));
 }
 
 /// Explains why a controller starts no further reconciles. That is not a failure.
 pub(crate) fn slow_server(controller: &str, queued: usize, waiting: usize) {
     catching_panic(|| {
         tracing::info!(
-            target: TARGET,
             "controller of {controller}: {queued} keys are queued behind {waiting} reconciles that wait for the API server; \
              look for a slow admission webhook or a full priority level"
         );
@@ -123,25 +115,24 @@ pub(crate) fn attempt_failed(attempt: &FailedAttempt<'_>) {
     let error = Escaped(cause).to_string();
     let next = if is_retried { "the key will be retried" } else { "the queue is shut down, so the key is not retried" };
     catching_panic(|| {
-        tracing::warn!(target: TARGET, key, attempt = number, error, "{key}: attempt {number} {verb}: {error}; {next}");
+        tracing::warn!(key, attempt = number, error, "{key}: attempt {number} {verb}: {error}; {next}");
     });
 }
 
 /// Logs a warning that no observer receives.
 pub(crate) fn log_warning(message: std::fmt::Arguments<'_>) {
-    catching_panic(|| tracing::warn!(target: TARGET, "{}", Escaped(&message)));
+    catching_panic(|| tracing::warn!("{}", Escaped(&message)));
 }
 
 /// Warns that changed certificate files cannot be used.
 pub(crate) fn credentials(error: &ConfigError) {
-    catching_panic(|| tracing::warn!(target: TARGET, "{error}; older ones are in use"));
+    catching_panic(|| tracing::warn!("{error}; older ones are in use"));
 }
 
 /// Explains why a projection is not read as protobuf. `place` is a path.
 pub(crate) fn projection_uses_json(projection: &str, place: &str) {
     catching_panic(|| {
         tracing::info!(
-            target: TARGET,
             "the projection {projection} uses JSON, which is slower than protobuf, because it reads {place} without naming \
              its fields, as a map, a Value, #[serde(flatten)] or an untagged enum does. Those names are not checked"
         );
@@ -150,7 +141,7 @@ pub(crate) fn projection_uses_json(projection: &str, place: &str) {
 
 /// Warns about a projection that is read from compact objects, which have no observer.
 pub(crate) fn projection_is_suspect(message: std::fmt::Arguments<'_>) {
-    catching_panic(|| tracing::warn!(target: TARGET, "{message}"));
+    catching_panic(|| tracing::warn!("{message}"));
 }
 
 /// Which [routine](Failure::is_routine) failures a factory has logged. They describe the cluster, so one line of each is enough.
@@ -169,9 +160,9 @@ impl RoutineFailures {
         let subject = &failure.subject;
         let cause = Escaped(&failure.message);
         if was_logged.swap(true, Ordering::Relaxed) {
-            catching_panic(|| tracing::debug!(target: TARGET, "{subject}: {outcome}: {cause}"));
+            catching_panic(|| tracing::debug!("{subject}: {outcome}: {cause}"));
         } else {
-            catching_panic(|| tracing::info!(target: TARGET, "{subject}: {outcome}: {cause}"));
+            catching_panic(|| tracing::info!("{subject}: {outcome}: {cause}"));
         }
     }
 }
@@ -213,26 +204,25 @@ pub(crate) struct Span(tracing::Span);
 impl Span {
     /// If a filter disables the informer's own span, its events still belong to the caller's.
     fn new(subject: &str) -> Self {
-        let span = guard::call(|| tracing::info_span!(target: TARGET, "informer", reads = subject).or_current());
+        let span = guard::call(|| tracing::info_span!("informer", reads = subject).or_current());
         Span(span.unwrap_or_else(|_| tracing::Span::none()))
     }
 
     pub(crate) fn reconcile(controller: &str, run: &Run, trigger: &str) -> Self {
         let key = run.key().as_str();
         let attempt = run.attempt();
-        let span = guard::call(|| tracing::info_span!(target: TARGET, "reconcile", controller, key, attempt, trigger));
+        let span = guard::call(|| tracing::info_span!("reconcile", controller, key, attempt, trigger));
         Span(span.unwrap_or_else(|_| tracing::Span::none()))
     }
 
     pub(crate) fn in_scope<R>(&self, work: impl FnOnce() -> R) -> R {
-        let _entered = (!self.0.is_disabled()).then(|| guard::Quiet::new(guard::call(|| self.0.enter())));
+        let _entered = (!self.0.is_disabled()).then(|| guard::CatchDropPanic::new(guard::call(|| self.0.enter())));
         work()
     }
 
     pub(crate) fn request(&self, request: &Request) {
         catching_panic(|| {
-            self.0
-                .in_scope(|| tracing::debug!(target: TARGET, verb = %request.verb, url = request.target(), "request"));
+            self.0.in_scope(|| tracing::debug!(verb = %request.verb, url = request.target(), "request"));
         });
     }
 
@@ -240,24 +230,26 @@ impl Span {
     pub(crate) fn repeated_undecodable(&self, failure: &Failure, count: Option<u64>) {
         catching_panic(|| {
             self.0.in_scope(|| match count {
-                Some(count) => tracing::warn!(target: TARGET, "{failure}; {count} objects have failed in this way, and most are not logged"),
-                None => tracing::debug!(target: TARGET, "{failure}"),
+                Some(count) => {
+                    tracing::warn!("{failure}; {count} objects have failed in this way, and most are not logged")
+                }
+                None => tracing::debug!("{failure}"),
             });
         });
     }
 
     pub(crate) fn recovered(&self) {
-        catching_panic(|| self.0.in_scope(|| tracing::info!(target: TARGET, "recovered, and watching")));
+        catching_panic(|| self.0.in_scope(|| tracing::info!("recovered, and watching")));
     }
 
     #[allow(clippy::wildcard_enum_match_arm)] // future notices are traced with `Debug`
     pub(crate) fn notice(&self, notice: &Notice, server: &str, resource: &Resource) {
         catching_panic(|| {
             self.0.in_scope(|| match notice {
-                Notice::Phase(phase) => tracing::debug!(target: TARGET, %phase, "phase"),
-                Notice::Progress(progress) => tracing::debug!(target: TARGET, "{progress}"),
+                Notice::Phase(phase) => tracing::debug!(%phase, "phase"),
+                Notice::Progress(progress) => tracing::debug!("{progress}"),
                 Notice::Synced | Notice::NotInstalled | Notice::Installed | Notice::NamespaceFallback => {
-                    tracing::info!(target: TARGET, "{notice}")
+                    tracing::info!("{notice}")
                 }
                 Notice::Failure(failure @ Failure { code, reason, message, repeats, retry_in, .. }) => {
                     let [reason, message] = [reason, message].map(|text| Escaped(text).to_string());
@@ -266,12 +258,20 @@ impl Span {
                     // A filter at the level `warn` disables the span that names the resource.
                     let resource = failure.subject.as_str();
                     tracing::warn!(
-                        target: TARGET, notice = "failure", code, reason, repeats, ?retry_in, advice, server, resource,
-                        version, "{message}"
+                        notice = "failure",
+                        code,
+                        reason,
+                        repeats,
+                        ?retry_in,
+                        advice,
+                        server,
+                        resource,
+                        version,
+                        "{message}"
                     );
                 }
-                Notice::WatchBuffered => tracing::warn!(target: TARGET, server, %resource, "{notice}"),
-                other => tracing::info!(target: TARGET, notice = ?other),
+                Notice::WatchBuffered => tracing::warn!(server, %resource, "{notice}"),
+                other => tracing::info!(notice = ?other),
             });
         });
     }

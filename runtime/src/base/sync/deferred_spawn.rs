@@ -1,4 +1,4 @@
-//! [`Launch`]: queues tasks until the factory starts and provides an executor.
+//! [`DeferredSpawn`]: queues tasks until the factory starts and provides an executor.
 //!
 //! ```text
 //!  Waiting ── start: run queued and later work ──► Running ── stop: drop later work ──► Stopped
@@ -8,30 +8,30 @@
 //! This is for async adapters, which have no runtime before the start.
 //!
 //! ```
-//! use informer_runtime::sync::Lives;
-//! use informer_runtime::sync::deferred_spawn::Launch;
-//! use informer_runtime::sync::Arc;
+//! use informer_runtime::base::sync::WaitGroup;
+//! use informer_runtime::base::sync::deferred_spawn::DeferredSpawn;
+//! use informer_runtime::base::sync::Arc;
 //!
-//! let launch = Launch::default();
-//! let wait_group = Arc::new(Lives::default());
-//! assert!(launch.run("a handler", &wait_group).is_none() && launch.run("one that was removed", &wait_group).is_none());
-//! launch.forget(|work| work.ends_with("removed"));
-//! let waited = launch.start("a runtime", &wait_group);
+//! let deferred = DeferredSpawn::default();
+//! let wait_group = Arc::new(WaitGroup::default());
+//! assert!(deferred.run("a handler", &wait_group).is_none() && deferred.run("one that was removed", &wait_group).is_none());
+//! deferred.forget(|work| work.ends_with("removed"));
+//! let waited = deferred.start("a runtime", &wait_group);
 //! assert!(matches!(waited[..], [("a handler", _)]) && wait_group.count() == 1);
-//! assert!(matches!(launch.run("a driver", &wait_group), Some(("a runtime", "a driver", _))));
-//! launch.stop();
-//! assert!(launch.run("a request", &wait_group).is_none());
+//! assert!(matches!(deferred.run("a driver", &wait_group), Some(("a runtime", "a driver", _))));
+//! deferred.stop();
+//! assert!(deferred.run("a request", &wait_group).is_none());
 //! ```
 
 #[cfg(all(test, shuttle))]
 mod schedules;
 
-use crate::sync::{Arc, Mutex};
-use crate::sync::{Life, Lives};
+use crate::base::sync::{Arc, Mutex};
+use crate::base::sync::{WaitGroup, WaitGroupGuard};
 use std::fmt;
 
 /// A factory's queued work `W`, or the executor `R` once it has started.
-pub struct Launch<R, W>(Mutex<State<R, W>>);
+pub struct DeferredSpawn<R, W>(Mutex<State<R, W>>);
 
 /// Whether work is queued, handed to the runner, or refused.
 enum State<R, W> {
@@ -40,17 +40,17 @@ enum State<R, W> {
     Stopped,
 }
 
-impl<R, W> Default for Launch<R, W> {
+impl<R, W> Default for DeferredSpawn<R, W> {
     fn default() -> Self {
-        Launch(Mutex::new(State::Waiting(Vec::new())))
+        DeferredSpawn(Mutex::new(State::Waiting(Vec::new())))
     }
 }
 
-impl<R: Clone, W> Launch<R, W> {
+impl<R: Clone, W> DeferredSpawn<R, W> {
     /// Returns `work` with the executor and a wait-group guard, for the caller to spawn. Returns `None` before the
     /// start, when the work is queued, and after a stop, when it is dropped.
     #[must_use = "the caller must spawn the returned work"]
-    pub fn run(&self, work: W, wait_group: &Arc<Lives>) -> Option<(R, W, Life)> {
+    pub fn run(&self, work: W, wait_group: &Arc<WaitGroup>) -> Option<(R, W, WaitGroupGuard)> {
         let mut state = self.0.lock();
         match &mut *state {
             State::Running(runner) => return Some((runner.clone(), work, wait_group.enter())),
@@ -65,7 +65,7 @@ impl<R: Clone, W> Launch<R, W> {
 
     /// Sets the executor and returns the queued work. Does nothing after a start or a stop.
     #[must_use = "the caller must spawn the returned work"]
-    pub fn start(&self, runner: R, wait_group: &Arc<Lives>) -> Vec<(W, Life)> {
+    pub fn start(&self, runner: R, wait_group: &Arc<WaitGroup>) -> Vec<(W, WaitGroupGuard)> {
         let mut state = self.0.lock();
         let State::Waiting(waiting) = &mut *state else { return Vec::new() };
         let waited = std::mem::take(waiting).into_iter().map(|work| (work, wait_group.enter())).collect();
@@ -103,12 +103,12 @@ impl<R: Clone, W> Launch<R, W> {
     }
 }
 
-impl<R, W> fmt::Debug for Launch<R, W> {
+impl<R, W> fmt::Debug for DeferredSpawn<R, W> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match &*self.0.lock() {
-            State::Waiting(_) => "Launch(waiting)",
-            State::Running(_) => "Launch(running)",
-            State::Stopped => "Launch(stopped)",
+            State::Waiting(_) => "DeferredSpawn(waiting)",
+            State::Running(_) => "DeferredSpawn(running)",
+            State::Stopped => "DeferredSpawn(stopped)",
         })
     }
 }

@@ -9,7 +9,7 @@
 //! that start has put nothing yet, and the next start tries again. The sender must wake the driver after `put`.
 //!
 //! ```
-//! use informer_runtime::sync::mailbox::Inbox;
+//! use informer_runtime::base::sync::mailbox::Inbox;
 //!
 //! let inbox = Inbox::default();
 //! assert!(inbox.begin(|| Err(std::io::ErrorKind::WouldBlock.into())).is_err());
@@ -26,7 +26,7 @@
 #[cfg(all(test, shuttle))]
 mod schedules;
 
-use crate::sync::Mutex;
+use crate::base::sync::Mutex;
 use std::collections::VecDeque;
 use std::{fmt, io};
 

@@ -17,7 +17,7 @@
 //! generation, so the wait returns at once.
 //!
 //! ```
-//! use informer_runtime::sync::{Arc, Mutex, Signal};
+//! use informer_runtime::base::sync::{Arc, Mutex, Signal};
 //!
 //! let ready = Arc::new((Mutex::new(false), Signal::new()));
 //! let other = Arc::clone(&ready);
@@ -48,7 +48,7 @@ mod wait_group;
 
 #[cfg(feature = "async")]
 pub use task::Place;
-pub use wait_group::{Life, Lives};
+pub use wait_group::{WaitGroup, WaitGroupGuard};
 
 use std::fmt;
 use std::time::{Duration, Instant};

@@ -29,7 +29,7 @@ impl Signal {
     /// Returns a future that is ready once the generation is greater than `seen`. Dropping it unregisters its waker.
     ///
     /// ```
-    /// use informer_runtime::sync::Signal;
+    /// use informer_runtime::base::sync::Signal;
     ///
     /// # async fn until(signal: &Signal, ready: impl Fn() -> bool) {
     /// loop {
@@ -104,8 +104,8 @@ impl Drop for Past<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sync::atomic::{AtomicUsize, Ordering};
-    use crate::sync::{Arc, Mutex};
+    use crate::base::sync::atomic::{AtomicUsize, Ordering};
+    use crate::base::sync::{Arc, Mutex};
     use std::pin::pin;
     use std::task::Wake;
 

@@ -1,25 +1,25 @@
 //! A wait group: counts the threads, tasks and calls that a stop waits for.
 
-use crate::error::Error;
-use crate::sync::atomic::{AtomicUsize, Ordering};
-use crate::sync::{Arc, Signal, deadline};
+use crate::base::error::Error;
+use crate::base::sync::atomic::{AtomicUsize, Ordering};
+use crate::base::sync::{Arc, Signal, deadline};
 use std::time::{Duration, Instant};
 
 /// A wait group, like Go's `sync.WaitGroup`. It counts the threads, tasks and calls that must end before a stop is done.
 #[derive(Default)]
-pub struct Lives {
+pub struct WaitGroup {
     count: AtomicUsize,
     signal: Signal,
 }
 
 /// A wait-group guard. It is counted until it is dropped.
-pub struct Life(Arc<Lives>);
+pub struct WaitGroupGuard(Arc<WaitGroup>);
 
-impl Lives {
+impl WaitGroup {
     /// Adds a guard to the group.
-    pub fn enter(self: &Arc<Self>) -> Life {
+    pub fn enter(self: &Arc<Self>) -> WaitGroupGuard {
         self.count.fetch_add(1, Ordering::AcqRel);
-        Life(Arc::clone(self))
+        WaitGroupGuard(Arc::clone(self))
     }
 
     /// Returns the number of guards.
@@ -52,7 +52,7 @@ impl Lives {
     }
 }
 
-impl Drop for Life {
+impl Drop for WaitGroupGuard {
     fn drop(&mut self) {
         self.0.count.fetch_sub(1, Ordering::AcqRel);
         self.0.signal.notify();

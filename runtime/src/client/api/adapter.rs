@@ -21,23 +21,23 @@ mod event_recorder;
 pub use super::execution::{Attempt, Response};
 pub use super::settings::ClientSettings;
 pub use super::verbs::Verbs;
-pub use crate::transport::send_gate::WriteFence;
+pub use crate::client::transport::send_gate::WriteFence;
 
 /// The names that the macros use.
 pub mod imports {
     pub use super::{Verbs, WriteFence};
-    pub use crate::api::discovery::{Discovery, DiscoveryRequests};
-    pub use crate::api::event::Event;
-    pub use crate::api::event_queue::{EventJob, EventQueue, EventStep};
-    pub use crate::api::execution::{Execution, Step, conflict_delay};
-    pub use crate::api::settings::RateLimit;
-    pub use crate::api::{
+    pub use crate::base::error::Error;
+    pub use crate::base::sync::deadline;
+    pub use crate::client::api::discovery::{Discovery, DiscoveryRequests};
+    pub use crate::client::api::event::Event;
+    pub use crate::client::api::event_queue::{EventJob, EventQueue, EventStep};
+    pub use crate::client::api::execution::{Execution, Step, conflict_delay};
+    pub use crate::client::api::settings::RateLimit;
+    pub use crate::client::api::{
         DEFAULT_TIMEOUT, DeleteOptions, Deletion, FieldValidation, ListOptions, ObjectList, Operation, PatchType,
         PropagationPolicy, RequestHook, Scale,
     };
-    pub use crate::config::Config;
-    pub use crate::error::Error;
-    pub use crate::sync::deadline;
+    pub use crate::client::config::Config;
     pub use informer_core::object::{AsObject, Key, Meta, Obj, Object, Resource, Version};
     pub use serde::Serialize;
     pub use serde::de::DeserializeOwned;
@@ -46,11 +46,11 @@ pub mod imports {
 
 /// More names that the macros use. They can change in any release.
 pub mod __private {
-    pub use crate::api::event_queue::EventQueues;
-    pub use crate::api::finalizer::{FinalizerEdit, Stored};
-    pub use crate::api::pager::Pager;
-    pub use crate::api::projection::remember as remember_projection;
-    pub use crate::api::update::BodyType;
+    pub use crate::client::api::event_queue::EventQueues;
+    pub use crate::client::api::finalizer::{FinalizerEdit, Stored};
+    pub use crate::client::api::pager::Pager;
+    pub use crate::client::api::projection::remember as remember_projection;
+    pub use crate::client::api::update::BodyType;
     pub use informer_core::controller::ReconcileError;
     pub use informer_core::object::UpdateBody;
 }
@@ -64,8 +64,8 @@ macro_rules! client_api {
     (@define $($mode:tt)*) => {
         mod shared_api {
             use super::Client;
-            use $crate::api::adapter::__private::*;
-            use $crate::api::adapter::imports::*;
+            use $crate::client::api::adapter::__private::*;
+            use $crate::client::api::adapter::imports::*;
 
             $crate::__client_methods!($($mode)*);
             $crate::__api_type!($($mode)*);

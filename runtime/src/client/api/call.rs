@@ -1,10 +1,10 @@
 //! [`Call`]: one request, its size-limited response body, and the retry after a 401.
 
 use super::request::ApiRequest;
-use crate::config::Config;
-use crate::error::Error;
-use crate::transport::error::Fault;
-use crate::transport::request::Outgoing;
+use crate::base::error::Error;
+use crate::client::config::Config;
+use crate::client::transport::error::Fault;
+use crate::client::transport::request::Outgoing;
 use std::fmt;
 use std::sync::Arc;
 
@@ -15,7 +15,7 @@ pub const MAX_ANSWER: usize = 64 * 1024 * 1024;
 ///
 /// ```
 /// # use informer_core::{Key, Resource};
-/// # use informer_runtime::api::{ApiRequest, Call};
+/// # use informer_runtime::client::api::{ApiRequest, Call};
 /// let mut call = Call::new(ApiRequest::get(&Resource::cluster("", "v1", "nodes", "Node"), &Key::new("", "n"))?);
 /// assert!(call.answered(401).is_none(), "send it again");
 /// call.part(b"{}").unwrap();

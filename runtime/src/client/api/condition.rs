@@ -1,6 +1,6 @@
 //! [`set_condition`]: updates `status.conditions` using the system time.
 
-use crate::clock::system_wall_clock;
+use crate::base::clock::system_wall_clock;
 use informer_core::object::{Condition, StatusCondition};
 use informer_core::wire::rfc3339;
 
@@ -12,7 +12,7 @@ use informer_core::wire::rfc3339;
 ///
 /// ```
 /// # use informer_core::object::Condition;
-/// # use informer_runtime::api::set_condition;
+/// # use informer_runtime::client::api::set_condition;
 /// let mut conditions: Vec<Condition> = Vec::new(); // or k8s-openapi's Condition
 /// let ready = Condition::new("Ready", true, "Available", "3 of 3 replicas").observed_generation(7);
 /// assert!(set_condition(&mut conditions, ready.clone()));

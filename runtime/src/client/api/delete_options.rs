@@ -68,7 +68,7 @@ impl fmt::Display for PropagationPolicy {
 /// A delete also accepts [`Preconditions`] or a [`PropagationPolicy`] directly.
 ///
 /// ```
-/// # use informer_runtime::api::{DeleteOptions, Preconditions, PropagationPolicy};
+/// # use informer_runtime::client::api::{DeleteOptions, Preconditions, PropagationPolicy};
 /// use std::time::Duration;
 ///
 /// let anything: DeleteOptions = Preconditions::default().into();

@@ -25,7 +25,7 @@ const ACCEPTED: u16 = 202;
 
 /// The state of an object after a successful delete request.
 ///
-/// Pass it to [`OwnWrites::answered`](crate::cache::own_writes::OwnWrites::answered) to see the deletion before the
+/// Pass it to [`OwnWrites::answered`](crate::informers::cache::own_writes::OwnWrites::answered) to see the deletion before the
 /// cache does. After a dry run it is not [gone](Self::is_gone), and has no version or object.
 #[derive(Clone, PartialEq, Eq)]
 #[must_use = "an object that waits for its finalizers or a grace period is still there"]

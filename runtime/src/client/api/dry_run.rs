@@ -82,8 +82,8 @@ impl ApiRequest {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::api::DeleteOptions;
-    use crate::api::verbs::Verbs;
+    use crate::client::api::DeleteOptions;
+    use crate::client::api::verbs::Verbs;
     use informer_core::{DynamicObject, Key, Resource};
 
     fn pods() -> Verbs {

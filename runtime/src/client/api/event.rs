@@ -3,8 +3,8 @@
 use super::operation::Operation;
 use super::options::PatchType;
 use super::verbs::Verbs;
-use crate::clock::{random_seed, system_wall_clock};
-use crate::error::Error;
+use crate::base::clock::{random_seed, system_wall_clock};
+use crate::base::error::Error;
 use informer_core::object::Meta;
 use informer_core::object::OwnerReference;
 use informer_core::wire::rfc3339;

@@ -5,9 +5,9 @@
 use super::event::{Event, Occurrences, Reporter};
 use super::event_limit::EventLimit;
 use super::operation::Operation;
-use crate::clock::{random_seed, system_wall_clock};
-use crate::error::Error;
-use crate::sync::Mutex;
+use crate::base::clock::{random_seed, system_wall_clock};
+use crate::base::error::Error;
+use crate::base::sync::Mutex;
 use informer_core::DynamicObject;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Weak};

@@ -7,7 +7,7 @@ use super::operation::Operation;
 use super::options::PatchType;
 use super::request::ApiRequest;
 use super::verbs::Verbs;
-use crate::error::Error;
+use crate::base::error::Error;
 use informer_core::object::Meta;
 use informer_core::{LossyObjectMeta, Obj, Object, Version};
 use serde::Deserialize;

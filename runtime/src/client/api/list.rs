@@ -1,7 +1,7 @@
 //! [`ListOptions`] and [`ObjectList`]: lists that are read from the server, not from a cache.
 
 use super::request::ApiRequest;
-use crate::error::Error;
+use crate::base::error::Error;
 use informer_core::object::DecodeError;
 use informer_core::selector::{FieldSelector, LabelSelector};
 use informer_core::wire::{Limits, ListDecoder, RawBatch, RawItem};
@@ -14,7 +14,7 @@ pub(super) const DEFAULT_PAGE_SIZE: u32 = 500;
 /// Selects the objects for a list or a collection delete. The default selects all objects.
 ///
 /// ```
-/// # use informer_runtime::exports as informer_tokio;
+/// # use informer_runtime::adapters::exports as informer_tokio;
 /// use informer_tokio::ListOptions;
 ///
 /// let running = ListOptions::default().labels("app=shop".parse()?).fields("status.phase=Running".parse()?);

@@ -2,7 +2,7 @@
 
 use super::body::Fields;
 use super::request::{ApiRequest, JSON};
-use crate::error::Error;
+use crate::base::error::Error;
 use informer_core::Object;
 use informer_core::wire::Verb;
 use serde::Serialize;

@@ -39,7 +39,7 @@ pub(crate) mod tracked_write;
 mod update;
 mod verbs;
 
-pub use crate::error::ApiError;
+pub use crate::base::error::ApiError;
 pub use call::{Call, MAX_ANSWER};
 pub use condition::set_condition;
 pub use delete_options::{DeleteOptions, Preconditions, PropagationPolicy};

@@ -1,7 +1,7 @@
 //! [`Operation`]: a request together with the decoder of its response.
 
 use super::request::ApiRequest;
-use crate::error::Error;
+use crate::base::error::Error;
 use http::uri::PathAndQuery;
 use informer_core::wire::Verb;
 use serde::Serialize;
@@ -16,7 +16,7 @@ const UNDECODED: Decoder<Vec<u8>> = |request, code, body| request.read(code, bod
 ///
 /// ```
 /// # use informer_core::wire::Verb;
-/// # use informer_runtime::api::Operation;
+/// # use informer_runtime::client::api::Operation;
 /// let version = Operation::raw(Verb::Get, "/version")?.json::<serde_json::Value>();
 /// assert_eq!(version.request().describe(), "GET /version");
 /// # Ok::<(), informer_runtime::Error>(())

@@ -1,8 +1,8 @@
 //! Turns an [`ApiRequest`] into an HTTP request.
 
 use super::refused::{is_about_secrets, secret_contents};
-use crate::api::ApiRequest;
-use crate::transport::request::Outgoing;
+use crate::client::api::ApiRequest;
+use crate::client::transport::request::Outgoing;
 use crate::{Config, Error};
 use http::header::{CONTENT_TYPE, HeaderValue};
 

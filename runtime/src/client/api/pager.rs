@@ -4,7 +4,7 @@ use super::call::TooLarge;
 use super::list::{DEFAULT_PAGE_SIZE, ListOptions, ObjectList};
 use super::operation::Operation;
 use super::verbs::Verbs;
-use crate::error::Error;
+use crate::base::error::Error;
 use informer_core::__private::pages::{MAX_PAGES, PageChain};
 use informer_core::Object;
 use informer_core::object::DecodeError;

@@ -1,7 +1,7 @@
 //! [`PlanLog`]: where the requests and reconciles of a plan are recorded, and the switch that makes a client use it.
 
-use crate::sync::atomic::{AtomicBool, Ordering};
-use crate::sync::{Arc, Mutex};
+use crate::base::sync::atomic::{AtomicBool, Ordering};
+use crate::base::sync::{Arc, Mutex};
 use informer_core::__private::plan::{Effect, ObjectName, Planner};
 use informer_core::controller::Plan;
 

@@ -2,8 +2,8 @@
 
 use super::plan_log::PlanEntry;
 use super::request::ApiRequest;
-use crate::config::WarningListener;
-use crate::error::{ApiError, Error};
+use crate::base::error::{ApiError, Error};
+use crate::client::config::WarningListener;
 use informer_core::__private::plan::{Effect, ObjectName, mark_if_changed};
 use informer_core::Key;
 use informer_core::wire::Verb;

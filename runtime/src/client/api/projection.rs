@@ -4,7 +4,7 @@
 //! process remembers the names of the projections that it reads.
 
 use super::request::ApiRequest;
-use crate::error::Error;
+use crate::base::error::Error;
 use informer_core::__private::projection::Projection;
 use informer_core::wire::Verb;
 use std::collections::BTreeSet;

@@ -2,7 +2,7 @@
 //!
 //! ```
 //! # use informer_core::{Key, Resource};
-//! # use informer_runtime::api::{ApiError, ApiRequest, DeleteOptions};
+//! # use informer_runtime::client::api::{ApiError, ApiRequest, DeleteOptions};
 //! let widgets = Resource::namespaced("example.com", "v1", "widgets", "Widget");
 //! let delete = ApiRequest::delete(&widgets, &Key::new("web", "a"), DeleteOptions::default())?;
 //! let error = ApiError::from_response(&delete, 404, b"404 page not found\n");
@@ -16,7 +16,7 @@
 //! ```
 
 use super::ApiRequest;
-use crate::error::ApiError;
+use crate::base::error::ApiError;
 use informer_core::__private::children::Refusal;
 use informer_core::__private::errors::{MessageOrigin, redact};
 use informer_core::reflector::check_installed;
@@ -199,7 +199,7 @@ mod tests {
     #[test]
     fn missing_status_subresource_is_named_in_the_error() {
         let update =
-            crate::api::tests::update(&CONFIG_MAPS, &Key::new("web", "a"), Some("status"), &json!({})).unwrap();
+            crate::client::api::tests::update(&CONFIG_MAPS, &Key::new("web", "a"), Some("status"), &json!({})).unwrap();
         let error = ApiError::from_response(&update, 404, b"404 page not found").to_string();
         assert!(error.ends_with("; not every resource has the subresource \"status\""), "{error}");
     }

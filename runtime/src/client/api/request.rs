@@ -4,7 +4,7 @@ use super::body::{self, Fields};
 use super::delete_options::DeleteOptions;
 use super::options::PatchType;
 use super::path;
-use crate::error::Error;
+use crate::base::error::Error;
 use informer_core::__private::errors::shorten;
 use informer_core::wire::Verb;
 use informer_core::{Key, KeyRef, Resource};

@@ -3,7 +3,7 @@
 use super::deletion::Deletion;
 use super::deletion::NotADeletion;
 use super::request::ApiRequest;
-use crate::error::{ApiError, Error};
+use crate::base::error::{ApiError, Error};
 use informer_core::__private::decode::decode_json;
 use informer_core::Object;
 use informer_core::object::DecodeError;

@@ -1,7 +1,7 @@
 //! [`Scale`]: the `scale` subresource.
 
 use super::request::ApiRequest;
-use crate::error::Error;
+use crate::base::error::Error;
 use serde::Deserialize;
 
 /// The replica counts of a Deployment, StatefulSet, or other object that has the `scale` subresource.

@@ -4,7 +4,7 @@ use super::plan_log::PlanEntry;
 use super::report::{RequestReport, Written};
 use super::server_wait::ServerWait;
 use super::tracked_write::WriteCallback;
-use crate::transport::send_gate::{SendGate, WriteFence};
+use crate::client::transport::send_gate::{SendGate, WriteFence};
 use informer_core::{KeyRef, Resource};
 use std::any::Any;
 use std::cell::RefCell;

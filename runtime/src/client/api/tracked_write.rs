@@ -2,7 +2,7 @@
 
 use super::report::Written;
 use super::request::ApiRequest;
-use crate::transport::send_gate::SendGate;
+use crate::client::transport::send_gate::SendGate;
 use informer_core::wire::Verb;
 use serde::Deserialize;
 use serde::de::IgnoredAny;

@@ -3,7 +3,7 @@
 use super::body;
 use super::operation::Operation;
 use super::request::ApiRequest;
-use crate::error::Error;
+use crate::base::error::Error;
 use informer_core::__private::decode::decode_json;
 use informer_core::__private::number::canonical;
 use informer_core::__private::projection::decode;

@@ -8,10 +8,10 @@ use super::options::{FieldValidation, PatchType};
 use super::request::ApiRequest;
 use super::scale::Scale;
 use super::update::BodyType;
-use crate::error::Error;
-use informer_core::object::{Meta, UpdateBody};
+use crate::base::error::Error;
+use informer_core::object::UpdateBody;
 use informer_core::wire::Verb;
-use informer_core::{KeyRef, Obj, Object, Resource};
+use informer_core::{KeyRef, Object, Resource};
 use serde::Serialize;
 use serde_json::json;
 
@@ -140,22 +140,6 @@ impl Verbs {
             "deleteOptions": options.body(self.dry_run).map_err(|why| request.invalid(why))?,
         });
         Ok(Operation { request: self.with_options(request.with_json(&eviction)?), decode: ApiRequest::read_nothing })
-    }
-
-    /// Adds or removes a finalizer. The result is the object after the change.
-    #[deprecated(
-        note = "erases finalizers that `object` does not show; use Api::add_finalizer or Api::remove_finalizer"
-    )]
-    pub fn set_finalizer<T: Object>(&self, object: &Obj<T>, name: &str, present: bool) -> Built<T> {
-        let others = object.metadata().finalizers().filter(|finalizer| *finalizer != name);
-        let finalizers: Vec<_> = others.chain(present.then_some(name)).collect();
-        // The patch replaces the whole list, so the version must guard the finalizers of other controllers.
-        let patch = json!({"metadata": {"resourceVersion": object.version().as_str(), "finalizers": finalizers}});
-        let operation = self.patch(object.key(), None, PatchType::Merge, &patch)?;
-        if object.version().is_empty() {
-            return Err(operation.request.invalid("the object has no resourceVersion"));
-        }
-        Ok(operation)
     }
 
     fn write<T: Object>(&self, request: ApiRequest) -> Operation<T> {

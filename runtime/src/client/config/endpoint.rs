@@ -4,17 +4,17 @@
 //! `http+unix://%2Frun%2Fapi.sock/base`.
 //!
 //! ```
-//! # use informer_runtime::config::{Endpoint, Scheme};
+//! # use informer_runtime::client::config::{Endpoint, Scheme};
 //! let server = Endpoint::parse("https://rancher.example/k8s/clusters/c-1/")?;
 //! assert_eq!((server.scheme(), server.host(), server.port()), (Scheme::Https, "rancher.example", 443));
 //! assert_eq!(server.target("/api/v1/pods"), "/k8s/clusters/c-1/api/v1/pods");
 //! assert_eq!(Endpoint::parse("http://[::1]:8001")?.authority(), "[::1]:8001");
 //! # #[cfg(unix)]
 //! assert_eq!(Endpoint::parse("unix:/run/api.sock")?.unix_socket(), Some(std::path::Path::new("/run/api.sock")));
-//! # Ok::<(), informer_runtime::config::ConfigError>(())
+//! # Ok::<(), informer_runtime::client::config::ConfigError>(())
 //! ```
 
-use crate::error::{ConfigError, ConfigErrorKind};
+use crate::base::error::{ConfigError, ConfigErrorKind};
 use fluent_uri::UriRef;
 use fluent_uri::component::Host;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, percent_encode};

@@ -1,6 +1,6 @@
 //! Reads small files, with a size limit.
 
-use crate::error::{ConfigError, ConfigErrorKind};
+use crate::base::error::{ConfigError, ConfigErrorKind};
 use std::fs::File;
 use std::io::Read;
 use std::path::{Path, PathBuf};

@@ -15,10 +15,10 @@ use std::time::Duration;
 /// over http is for tests, and for service meshes whose sidecar encrypts.
 ///
 /// ```
-/// # use informer_runtime::config::{Config, HttpVersion};
+/// # use informer_runtime::client::config::{Config, HttpVersion};
 /// let config = Config::from_url("https://10.0.0.1:6443")?.with_http_version(HttpVersion::Http1);
 /// assert_eq!(config.http_version.to_string(), "HTTP/1.1");
-/// # Ok::<(), informer_runtime::config::ConfigError>(())
+/// # Ok::<(), informer_runtime::client::config::ConfigError>(())
 /// ```
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 #[non_exhaustive]
@@ -48,13 +48,13 @@ impl HttpVersion {
 /// [`Tuning::watch_silence`](informer_core::reflector::Tuning::watch_silence).
 ///
 /// ```
-/// # use informer_runtime::config::{Config, Pings};
+/// # use informer_runtime::client::config::{Config, Pings};
 /// use std::time::Duration;
 ///
 /// let pings = Pings { after: Duration::from_secs(10), ..Pings::default() };
 /// let config = Config::from_url("https://10.0.0.1:6443")?.with_pings(pings);
 /// assert_eq!(config.pings.within, Duration::from_secs(15));
-/// # Ok::<(), informer_runtime::config::ConfigError>(())
+/// # Ok::<(), informer_runtime::client::config::ConfigError>(())
 /// ```
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Pings {

@@ -1,7 +1,7 @@
 //! The service account that the kubelet mounts into every pod.
 
 use super::{Config, DEFAULT_NAMESPACE, Endpoint, Environment, TlsFiles, TlsSettings, TokenSource, file};
-use crate::error::{ConfigError, ConfigErrorKind};
+use crate::base::error::{ConfigError, ConfigErrorKind};
 
 /// Where the kubelet mounts token, CA and namespace.
 pub(crate) const SERVICE_ACCOUNT: &str = "/var/run/secrets/kubernetes.io/serviceaccount";

@@ -4,7 +4,7 @@
 //! credentials are renewed while it runs. Errors, `Debug` and `Display` do not show secrets.
 //!
 //! ```
-//! # use informer_runtime::config::Config;
+//! # use informer_runtime::client::config::Config;
 //! // `kubectl proxy`, or a test server
 //! let config = Config::from_url("http://127.0.0.1:8001")?.with_namespace("web");
 //! assert_eq!(config.server.authority(), "127.0.0.1:8001");
@@ -13,7 +13,7 @@
 //! let config = Config::from_url("https://10.0.0.1:6443")?.with_token("swordfish").insecure(true);
 //! assert_eq!(config.authorization(false)?.unwrap().expose(), "Bearer swordfish");
 //! assert!(!format!("{config:?}").contains("swordfish"));
-//! # Ok::<(), informer_runtime::config::ConfigError>(())
+//! # Ok::<(), informer_runtime::client::config::ConfigError>(())
 //! ```
 
 pub(crate) mod auth;
@@ -29,7 +29,7 @@ mod search;
 mod tls;
 mod warnings;
 
-pub use crate::error::{ConfigError, ConfigErrorKind};
+pub use crate::base::error::{ConfigError, ConfigErrorKind};
 pub use auth::{BasicAuth, Impersonation, Secret, TOKEN_FILE_PERIOD, TokenCell, TokenFile, TokenSource};
 pub(crate) use endpoint::RESERVED;
 pub use endpoint::{Endpoint, Scheme};
@@ -52,7 +52,7 @@ use std::time::Duration;
 /// Pass it to `Client::connect`. `Client::connect_default` is short for doing that with [`load_default`](Self::load_default).
 ///
 /// ```no_run
-/// # use informer_runtime::exports as informer_tokio;
+/// # use informer_runtime::adapters::exports as informer_tokio;
 /// use informer_tokio::Config;
 ///
 /// // The cluster that kubectl would use, or that this Pod runs in.
@@ -592,7 +592,7 @@ impl Config {
     }
 
     /// One warning for each environment setting that is ignored: an `HTTPS_PROXY` or `HTTP_PROXY` that is not a valid proxy
-    /// URL. A factory reports them as [`Observed::Ignored`](crate::observe::Observed::Ignored).
+    /// URL. A factory reports them as [`Observed::Ignored`](crate::base::observe::Observed::Ignored).
     pub fn ignored(&self) -> Vec<String> {
         let error = self.selected_proxy().err();
         error.iter().map(|error| format!("{error}; connecting to {} directly", self.server)).collect()

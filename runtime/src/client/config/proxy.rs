@@ -1,7 +1,7 @@
 //! Proxy URLs, and the choice of a proxy from the environment by Go's rules.
 
 use super::{BasicAuth, Endpoint};
-use crate::error::{ConfigError, ConfigErrorKind};
+use crate::base::error::{ConfigError, ConfigErrorKind};
 use percent_encoding::percent_decode_str;
 use std::fmt;
 use std::net::IpAddr;

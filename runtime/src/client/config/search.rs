@@ -73,7 +73,7 @@ pub(super) fn load(env: &Environment, context: Option<&str>) -> Result<Config, C
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::scratch::Scratch;
+    use crate::client::config::scratch::Scratch;
 
     fn empty_environment() -> Environment {
         Environment {

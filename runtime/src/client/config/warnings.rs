@@ -1,6 +1,6 @@
 //! Parses the server's `Warning` headers, and reports each distinct warning once.
 
-use crate::guard;
+use crate::base::guard;
 use informer_core::__private::errors::{MessageOrigin, redact};
 use informer_core::__private::plan::restrict_warning;
 use informer_core::Escaped;
@@ -10,6 +10,9 @@ use std::fmt;
 use std::hash::BuildHasher;
 use std::panic::AssertUnwindSafe;
 use std::sync::{Arc, Mutex, PoisonError};
+
+/// The manual names this target, so users' log filters do.
+const LOG_TARGET: &str = "informer_runtime::config::warnings";
 
 /// How many distinct warnings are remembered. Beyond that all are forgotten, and can be reported again.
 const MAX_REMEMBERED: usize = 4096;
@@ -71,7 +74,7 @@ impl Warnings {
             if !self.is_new(&text) {
                 continue;
             }
-            tracing::warn!("API server warning: {text}");
+            tracing::warn!(target: LOG_TARGET, "API server warning: {text}");
             if let Some(Err(panic)) = self.shared.handler.as_ref().map(|handler| guard::call(|| handler(&text))) {
                 tracing::error!(?panic, "the warning handler panicked");
             }

@@ -1,4 +1,4 @@
-//! [`Aside`]: runs uninterruptible system calls, such as DNS lookups, one at a time on a thread that a timeout abandons.
+//! [`BlockingCalls`]: runs uninterruptible system calls, such as DNS lookups, one at a time on a thread that a timeout abandons.
 //!
 //! ```text
 //! turn (waits for the previous call) ──► call on a thread ──► result, or abandoned at the deadline
@@ -10,27 +10,27 @@
 //! that started meanwhile. This module is for adapters whose callers are threads.
 //!
 //! ```
-//! use informer_runtime::transport::blocking_call::Aside;
+//! use informer_runtime::client::transport::blocking_call::BlockingCalls;
 //! use std::time::{Duration, Instant};
 //!
-//! let (aside, by) = (Aside::default(), Instant::now() + Duration::from_secs(60));
-//! let turn = aside.turn(by).expect("no other call is running");
+//! let (blocking_calls, by) = (BlockingCalls::default(), Instant::now() + Duration::from_secs(60));
+//! let turn = blocking_calls.turn(by).expect("no other call is running");
 //! assert_eq!(turn.call(by, || "result")?, Some("result"));
-//! # Ok::<(), informer_runtime::transport::error::Fault>(())
+//! # Ok::<(), informer_runtime::client::transport::error::Fault>(())
 //! ```
 
 #[cfg(all(test, shuttle))]
 mod schedules;
 
-use crate::sync::thread::Builder;
-use crate::sync::{Arc, Condvar, Mutex, mpsc};
-use crate::transport::error::Fault;
+use crate::base::sync::thread::Builder;
+use crate::base::sync::{Arc, Condvar, Mutex, mpsc};
+use crate::client::transport::error::Fault;
 use std::fmt;
 use std::time::Instant;
 
 /// Runs blocking calls one at a time, each on its own thread.
 #[derive(Default)]
-pub struct Aside(Arc<State>);
+pub struct BlockingCalls(Arc<State>);
 
 #[derive(Default)]
 struct State {
@@ -66,9 +66,9 @@ impl<T> fmt::Debug for Answered<T> {
     }
 }
 
-impl fmt::Debug for Aside {
+impl fmt::Debug for BlockingCalls {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(if *self.0.is_busy.lock() { "Aside(busy)" } else { "Aside(free)" })
+        f.write_str(if *self.0.is_busy.lock() { "BlockingCalls(busy)" } else { "BlockingCalls(free)" })
     }
 }
 
@@ -85,7 +85,7 @@ impl Drop for Turn {
     }
 }
 
-impl Aside {
+impl BlockingCalls {
     /// Waits until the previous call has returned. Returns `None` if the deadline `by` passes first.
     pub fn turn(&self, by: Instant) -> Option<Turn> {
         let since = Instant::now();
@@ -162,38 +162,42 @@ mod tests {
 
     #[test]
     fn hung_call_is_abandoned_and_blocks_the_next_turn() {
-        let aside = Aside::default();
+        let blocking_calls = BlockingCalls::default();
         let (end, hangs) = mpsc::channel::<()>();
         let late = Instant::now();
-        let left = aside.turn(late).unwrap().call(late, move || hangs.recv().is_err());
+        let left = blocking_calls.turn(late).unwrap().call(late, move || hangs.recv().is_err());
         assert_eq!(left.unwrap(), None);
-        assert!(aside.turn(Instant::now()).is_none(), "only one call may run");
+        assert!(blocking_calls.turn(Instant::now()).is_none(), "only one call may run");
         drop(end);
         let by = Instant::now() + Duration::from_secs(60);
-        assert_eq!(aside.turn(by).unwrap().call(by, || 7).unwrap(), Some(7));
-        assert_eq!(aside.turn(by).unwrap().call(by, || 8).unwrap(), Some(8));
+        assert_eq!(blocking_calls.turn(by).unwrap().call(by, || 7).unwrap(), Some(7));
+        assert_eq!(blocking_calls.turn(by).unwrap().call(by, || 8).unwrap(), Some(8));
     }
 
     #[test]
     fn waiting_caller_reuses_the_result_of_the_same_query() {
-        let aside = Aside::default();
+        let blocking_calls = BlockingCalls::default();
         let answered = Answered::default();
         let by = Instant::now() + Duration::from_secs(60);
-        let mut waited = aside.turn(by).unwrap();
+        let mut waited = blocking_calls.turn(by).unwrap();
         let since = waited.since;
         assert_eq!(waited.ask(&answered, by, || 1).unwrap(), Some(1));
-        waited = aside.turn(by).unwrap();
+        waited = blocking_calls.turn(by).unwrap();
         waited.since = since;
         assert_eq!(waited.ask(&answered, by, || unreachable!("the result is cached")).unwrap(), Some(1));
-        assert_eq!(aside.turn(by).unwrap().ask(&answered, by, || 2).unwrap(), Some(2), "a later turn queries again");
+        assert_eq!(
+            blocking_calls.turn(by).unwrap().ask(&answered, by, || 2).unwrap(),
+            Some(2),
+            "a later turn queries again"
+        );
     }
 
     #[test]
     fn panicking_call_releases_its_turn() {
-        let aside = Aside::default();
+        let blocking_calls = BlockingCalls::default();
         let by = Instant::now() + Duration::from_secs(60);
-        let none = aside.turn(by).unwrap().call(by, || std::panic::resume_unwind(Box::new("system")));
+        let none = blocking_calls.turn(by).unwrap().call(by, || std::panic::resume_unwind(Box::new("system")));
         assert!(none.unwrap().is_none_or(|(): ()| false));
-        assert!(aside.turn(by).is_some());
+        assert!(blocking_calls.turn(by).is_some());
     }
 }

@@ -1,7 +1,7 @@
 //! Opening TCP connections: the timeout for each address, socket options, and the error if all addresses fail.
 //!
 //! ```
-//! use informer_runtime::transport::connect::shares;
+//! use informer_runtime::client::transport::connect::shares;
 //! use std::time::Duration;
 //!
 //! let addresses = ["[::1]:443", "127.0.0.1:443"].map(|text| text.parse().unwrap());
@@ -37,7 +37,7 @@ pub fn shares(
 /// Collects the connect error of each address.
 ///
 /// ```
-/// use informer_runtime::transport::connect::Refusals;
+/// use informer_runtime::client::transport::connect::Refusals;
 ///
 /// let mut refusals = Refusals::default();
 /// refusals.add("[::1]:443".parse().unwrap(), "Network is unreachable");

@@ -1,8 +1,8 @@
 //! Fetches the credentials of a [`Config`]. This is above `config` because it needs TLS, and for OIDC an HTTP client.
 
 use super::{oidc, tls};
-use crate::config::auth::{Credential, Pending, Plugin, PluginKind, bearer};
-use crate::config::{Config, ConfigError, Secret};
+use crate::client::config::auth::{Credential, Pending, Plugin, PluginKind, bearer};
+use crate::client::config::{Config, ConfigError, Secret};
 use std::sync::Arc;
 
 impl Config {

@@ -2,7 +2,7 @@
 //!
 //! ```
 //! use informer_core::reflector::End;
-//! use informer_runtime::transport::error::Fault;
+//! use informer_runtime::client::transport::error::Fault;
 //!
 //! let refused = Fault::refused("cannot connect to 10.0.0.1:6443: connection refused");
 //! assert_eq!(refused.into_end(), End::Refused("cannot connect to 10.0.0.1:6443: connection refused".into()));
@@ -10,7 +10,7 @@
 
 use super::tls;
 use crate::Error;
-use crate::error::ConfigError;
+use crate::base::error::ConfigError;
 use informer_core::reflector::{End, reason};
 use std::fmt;
 use std::io;
@@ -120,7 +120,7 @@ impl From<io::Error> for Fault {
 #[cfg(test)]
 mod tests {
     use crate::Config;
-    use crate::api::{ApiRequest, Call};
+    use crate::client::api::{ApiRequest, Call};
     use informer_core::{Key, Resource};
 
     #[test]

@@ -1,4 +1,4 @@
-//! [`Link`]: flow control and cancellation between the driver and the thread that reads a connection.
+//! [`FlowControl`]: flow control and cancellation between the driver and the thread that reads a connection.
 //!
 //! ```text
 //!  reader: dial ─► attach ─► came, wait_for_room, came … ─► give_back ─► end
@@ -12,12 +12,12 @@
 //! shut down. It is abandoned: it leaves the wait groups, and exits when its connect times out.
 //!
 //! ```
-//! use informer_runtime::sync::Lives;
-//! use informer_runtime::transport::flow_control::Link;
-//! use informer_runtime::sync::Arc;
+//! use informer_runtime::base::sync::WaitGroup;
+//! use informer_runtime::client::transport::flow_control::FlowControl;
+//! use informer_runtime::base::sync::Arc;
 //!
-//! let wait_group = Arc::new(Lives::default());
-//! let link = Link::new(wait_group.enter(), None);
+//! let wait_group = Arc::new(WaitGroup::default());
+//! let link = FlowControl::new(wait_group.enter(), None);
 //! assert!(link.dial() && link.attach("a socket"));
 //! assert_eq!(link.cancel(), Some("a socket")); // the driver shuts it down
 //! assert!(!link.wait_for_room() && !link.give_back());
@@ -29,8 +29,8 @@
 #[cfg(all(test, shuttle))]
 mod schedules;
 
-use crate::sync::Life;
-use crate::sync::{Condvar, Mutex};
+use crate::base::sync::WaitGroupGuard;
+use crate::base::sync::{Condvar, Mutex};
 use std::fmt;
 use std::sync::atomic::AtomicBool;
 
@@ -38,7 +38,7 @@ use std::sync::atomic::AtomicBool;
 pub const MAX_UNTAKEN: usize = 1024 * 1024;
 
 /// The state that a connection's reader shares with the driver. `S` is a handle that can shut the socket down.
-pub struct Link<S> {
+pub struct FlowControl<S> {
     state: Mutex<State<S>>,
     changed: Condvar,
     pub(crate) may_linger: AtomicBool,
@@ -57,8 +57,8 @@ struct State<S> {
 
 /// Keeps the reader in the wait groups of its factory and its informer.
 struct Guards {
-    _factory: Life,
-    _informer: Option<Life>,
+    _factory: WaitGroupGuard,
+    _informer: Option<WaitGroupGuard>,
 }
 
 /// What the reader is doing.
@@ -71,9 +71,9 @@ enum Reader<S> {
     Working,
 }
 
-impl<S> Link<S> {
+impl<S> FlowControl<S> {
     /// Creates the link for a reader that is about to start, with the wait-group guards of its factory and informer.
-    pub fn new(of_factory: Life, of_informer: Option<Life>) -> Self {
+    pub fn new(of_factory: WaitGroupGuard, of_informer: Option<WaitGroupGuard>) -> Self {
         let state = State {
             reader: Reader::Working,
             untaken: 0,
@@ -82,7 +82,7 @@ impl<S> Link<S> {
             cancelled: false,
             guards: Some(Guards { _factory: of_factory, _informer: of_informer }),
         };
-        Link { state: Mutex::new(state), changed: Condvar::new(), may_linger: AtomicBool::new(false) }
+        FlowControl { state: Mutex::new(state), changed: Condvar::new(), may_linger: AtomicBool::new(false) }
     }
 
     /// Pauses or resumes the reader. Called by the driver.
@@ -175,7 +175,7 @@ impl<S> Link<S> {
     }
 }
 
-impl<S> fmt::Debug for Link<S> {
+impl<S> fmt::Debug for FlowControl<S> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let state = self.state.lock();
         write!(f, "link, {} bytes untaken{}", state.untaken, if state.cancelled { ", cancelled" } else { "" })
@@ -185,13 +185,13 @@ impl<S> fmt::Debug for Link<S> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sync::Arc;
-    use crate::sync::Lives;
+    use crate::base::sync::Arc;
+    use crate::base::sync::WaitGroup;
 
     #[test]
     fn reader_cancelled_before_dialing_is_counted_until_it_ends() {
-        let wait_group = Arc::new(Lives::default());
-        let link = Link::<()>::new(wait_group.enter(), None);
+        let wait_group = Arc::new(WaitGroup::default());
+        let link = FlowControl::<()>::new(wait_group.enter(), None);
         assert_eq!((link.cancel(), wait_group.count()), (None, 1));
         assert!(!link.dial());
         link.end();
@@ -202,8 +202,8 @@ mod tests {
     #[test]
     fn reader_cancelled_during_first_or_later_dial_is_abandoned() {
         for again in [false, true] {
-            let wait_group = Arc::new(Lives::default());
-            let link = Link::new(wait_group.enter(), Some(wait_group.enter()));
+            let wait_group = Arc::new(WaitGroup::default());
+            let link = FlowControl::new(wait_group.enter(), Some(wait_group.enter()));
             assert!(link.dial() && (!again || link.attach("dead") && link.dial()));
             assert_eq!((link.cancel(), wait_group.count()), (None, 0));
             assert!(!link.attach("late"));

@@ -24,16 +24,16 @@
 //! ```
 //! use informer_core::{Key, Resource};
 //! use informer_runtime::Config;
-//! use informer_runtime::api::ApiRequest;
-//! use informer_runtime::transport::http1::{Exchange, Part};
-//! use informer_runtime::transport::request::Outgoing;
+//! use informer_runtime::client::api::ApiRequest;
+//! use informer_runtime::client::transport::http1::{Exchange, Part};
+//! use informer_runtime::client::transport::request::Outgoing;
 //! use std::io::Write;
 //!
 //! # fn main() -> Result<(), Box<dyn std::error::Error>> {
 //! let config = Config::from_url("http://10.0.0.1:8001")?;
 //! let call = ApiRequest::get(&Resource::cluster("", "v1", "nodes", "Node"), &Key::new("", "n"))?;
 //! let mut exchange = Exchange::new();
-//! # let mut faults = || -> Result<(), informer_runtime::transport::error::Fault> {
+//! # let mut faults = || -> Result<(), informer_runtime::client::transport::error::Fault> {
 //! exchange.begin(&Outgoing::call(&config, &call, false)?)?;
 //! assert!(exchange.unsent().starts_with(b"GET /api/v1/nodes/n HTTP/1.1\r\nhost: 10.0.0.1:8001\r\n"));
 //! exchange.sent(exchange.unsent().len());
@@ -57,9 +57,9 @@ mod chunked;
 #[cfg(test)]
 mod tests;
 
-use crate::config::Warnings;
-use crate::transport::error::Fault;
-use crate::transport::request::{Outgoing, Unanswered, head};
+use crate::client::config::Warnings;
+use crate::client::transport::error::Fault;
+use crate::client::transport::request::{Outgoing, Unanswered, head};
 use chunked::Chunked;
 use http::Method;
 use http::header::{CONTENT_LENGTH, HOST};

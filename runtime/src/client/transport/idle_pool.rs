@@ -1,7 +1,7 @@
 //! [`Idle`]: the pool of idle HTTP/1.1 connections.
 //!
 //! ```
-//! use informer_runtime::transport::idle_pool::Idle;
+//! use informer_runtime::client::transport::idle_pool::Idle;
 //!
 //! let idle = Idle::default();
 //! idle.keep("older");
@@ -14,7 +14,7 @@
 #[cfg(all(test, shuttle))]
 mod schedules;
 
-use crate::sync::Mutex;
+use crate::base::sync::Mutex;
 use std::time::{Duration, Instant};
 
 /// The maximum number of idle connections. It is enough for the pages of a few lists and a controller's writes.

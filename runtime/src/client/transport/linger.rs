@@ -3,8 +3,8 @@
 //! The server sends each object separately, and waking up for each costs more than decoding a small type. Nobody sees a list
 //! before its end, so the reader merges what has arrived, and then lets more arrive.
 
-use super::flow_control::Link;
-use crate::config::Config;
+use super::flow_control::FlowControl;
+use crate::client::config::Config;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
@@ -58,12 +58,12 @@ impl Pacer {
 }
 
 /// Sets whether a reading thread may delay its chunks.
-pub fn allow<S>(link: &Link<S>, may_linger: bool) {
+pub fn allow<S>(link: &FlowControl<S>, may_linger: bool) {
     link.may_linger.store(may_linger, Ordering::Relaxed);
 }
 
 /// True while the driver of a reading thread waits for the end of a streaming list.
-pub fn is_allowed<S>(link: &Link<S>) -> bool {
+pub fn is_allowed<S>(link: &FlowControl<S>) -> bool {
     link.may_linger.load(Ordering::Relaxed)
 }
 

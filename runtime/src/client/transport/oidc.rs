@@ -6,10 +6,13 @@ use super::http1::{Exchange, Part};
 use super::request::{Outgoing, sensitive, user_agent};
 use super::route::{Handshake, Route};
 use super::socket_option::unless_reset;
-use crate::config::auth::{Credential, Oidc, OidcState, OidcTokens, credential_error, now};
-use crate::config::kubeconfig::{lock::lock_for_refresh, oidc_tokens};
-use crate::config::{BasicAuth, Config, ConfigError, HttpVersion, MAX_CREDENTIAL_FILE, ProxySetting, RESERVED, Secret};
-use crate::observe::{Observed, tracing};
+use crate::base::observe::{Observed, tracing};
+use crate::client::config::auth::{Credential, Oidc, OidcState, OidcTokens, credential_error, now};
+use crate::client::config::kubeconfig::lock::lock_for_refresh;
+use crate::client::config::kubeconfig::oidc_tokens;
+use crate::client::config::{
+    BasicAuth, Config, ConfigError, HttpVersion, MAX_CREDENTIAL_FILE, ProxySetting, RESERVED, Secret,
+};
 use fluent_uri::{Uri, UriRef};
 use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, USER_AGENT};
 use informer_core::credentials::REFRESH_MARGIN;

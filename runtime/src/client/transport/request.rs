@@ -2,8 +2,8 @@
 //!
 //! ```
 //! use informer_runtime::Config;
-//! use informer_runtime::api::ApiRequest;
-//! use informer_runtime::transport::request::Outgoing;
+//! use informer_runtime::client::api::ApiRequest;
+//! use informer_runtime::client::transport::request::Outgoing;
 //! use informer_core::{Key, Resource};
 //!
 //! let config = Config::from_url("https://rancher.example/k8s/clusters/c-1")?.with_token("t");
@@ -16,8 +16,8 @@
 
 use super::error::Fault;
 use super::send_gate::SendGate;
-use crate::config::auth::Credential;
-use crate::config::{Secret, Warnings};
+use crate::client::config::auth::Credential;
+use crate::client::config::{Secret, Warnings};
 use crate::{Config, Error};
 use http::header::{ACCEPT, ACCEPT_ENCODING, AUTHORIZATION, HeaderValue, USER_AGENT};
 use informer_core::wire::{Head, Request, Verb};
@@ -211,7 +211,7 @@ pub fn head<'h>(status: u16, headers: impl IntoIterator<Item = (&'h str, &'h [u8
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::api::ApiRequest;
+    use crate::client::api::ApiRequest;
     use http::header::CONTENT_TYPE;
     use informer_core::wire::RequestId;
     use informer_core::{Key, Resource};

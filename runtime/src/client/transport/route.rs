@@ -14,8 +14,8 @@ use super::reuse::Attempts;
 use super::tls::{self, TlsSource};
 use super::tunnel::Tunnel;
 use super::version_check::VersionCheck;
-use crate::config::auth::{Credential, bearer};
-use crate::config::{Config, ConfigError, Endpoint, HttpVersion, Proxy};
+use crate::client::config::auth::{Credential, bearer};
+use crate::client::config::{Config, ConfigError, Endpoint, HttpVersion, Proxy};
 use http::header::{AUTHORIZATION, PROXY_AUTHORIZATION};
 use rustls_pki_types::ServerName;
 use std::borrow::Cow;
@@ -105,7 +105,7 @@ impl Route {
         outgoing: &'a Outgoing,
         timeout: Duration,
     ) -> Result<Cow<'a, Outgoing>, Fault> {
-        let deadline = crate::sync::deadline(Instant::now(), credential_timeout(timeout));
+        let deadline = crate::base::sync::deadline(Instant::now(), credential_timeout(timeout));
         let credential = self.config.request_credential().map(|pending| pending.wait(Some(deadline)));
         self.add_credentials(outgoing, credential)
     }

@@ -1,7 +1,7 @@
 //! [`Streams`]: counts the streams of an HTTP/2 connection, and records why it was closed.
 //!
 //! ```
-//! use informer_runtime::transport::stream_limit::Streams;
+//! use informer_runtime::client::transport::stream_limit::Streams;
 //!
 //! let streams = Streams::default();
 //! let stream = streams.enter(1).expect("it has room for one");
@@ -15,7 +15,7 @@
 #[cfg(all(test, shuttle))]
 mod schedules;
 
-use crate::sync::{Arc, Mutex};
+use crate::base::sync::{Arc, Mutex};
 use std::fmt;
 
 /// The stream count of one connection. Clones share the count and compare equal.

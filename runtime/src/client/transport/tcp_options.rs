@@ -1,6 +1,6 @@
 //! The options of a TCP socket, which decide how soon a dead peer is noticed.
 
-use crate::config::Pings;
+use crate::client::config::Pings;
 use socket2::{SockRef, TcpKeepalive};
 use std::time::Duration;
 
@@ -46,7 +46,7 @@ pub fn configure_tcp_with_pings<'a>(socket: impl Into<SockRef<'a>>, pings: Pings
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::transport::connect::dial_blocking;
+    use crate::client::transport::connect::dial_blocking;
     use std::net::TcpListener;
     use std::time::Instant;
 

@@ -9,7 +9,7 @@ pub(crate) mod provider;
 mod reload;
 mod verify;
 
-pub use crate::config::{TlsFiles, TlsSettings};
+pub use crate::client::config::{TlsFiles, TlsSettings};
 pub use client::{client_config, server_name};
 pub(crate) use client::{identity, with_certificate};
 pub use diagnose::explain;

@@ -3,7 +3,7 @@
 //! The proxy resolves the server's name. A handshake never reads past its own end, so the stream needs no buffer.
 
 use super::error::Fault;
-use crate::config::{BasicAuth, Endpoint, Proxy};
+use crate::client::config::{BasicAuth, Endpoint, Proxy};
 use std::fmt;
 use std::io::{self, Read, Write};
 use std::net::IpAddr;

@@ -14,7 +14,7 @@
 use super::error::Fault;
 use super::request::Outgoing;
 use super::route::Route;
-use crate::sync::{Mutex, Signal};
+use crate::base::sync::{Mutex, Signal};
 use http::header::{ACCEPT, ACCEPT_ENCODING, HeaderValue};
 use serde::Deserialize;
 use std::borrow::Cow;

@@ -24,7 +24,7 @@ use std::marker::PhantomData;
 ///
 /// ```
 /// # use informer_core::{DynamicObject, Object};
-/// # use informer_runtime::cache::compact::Compact;
+/// # use informer_runtime::informers::cache::compact::Compact;
 /// let json = r#"{"metadata":{"name":"a"},"spec":{"nodeName":"node-1"}}"#;
 /// let pod = Compact::<DynamicObject>::decode(json.as_bytes(), &"pods".parse()?)?;
 /// assert_eq!(pod.metadata().name, "a");
@@ -67,7 +67,7 @@ impl<T: Object> Compact<T> {
     /// if the informer reads protobuf, and `P` is declared `without metadata`.
     ///
     /// ```
-    /// # use informer_runtime::exports as informer_tokio;
+    /// # use informer_runtime::adapters::exports as informer_tokio;
     /// use informer_tokio::{Compact, DynamicObject, Object, Resource, projection};
     ///
     /// #[derive(serde::Deserialize)]

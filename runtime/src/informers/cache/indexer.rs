@@ -2,9 +2,9 @@
 
 use super::lister::{Index, Lister};
 use super::store::SharedStore;
-use crate::clock::random_seed;
-use crate::error::Error;
-use crate::sync::Arc;
+use crate::base::clock::random_seed;
+use crate::base::error::Error;
+use crate::base::sync::Arc;
 use informer_core::lister::Objects;
 use informer_core::store::{IndexDef, IndexValue, IndexValues, Store};
 use informer_core::{Key, Obj, Uid, Version};
@@ -16,7 +16,7 @@ use std::fmt;
 /// A key can be any [`IndexValue`], such as a `String` or an integer.
 ///
 /// ```
-/// # use informer_runtime::exports::Indexer;
+/// # use informer_runtime::adapters::exports::caching::Indexer;
 /// struct User {
 ///     id: u32,
 ///     team: String,

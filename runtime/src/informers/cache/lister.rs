@@ -3,11 +3,11 @@
 //! This wraps [`informer_core::lister`] in a lock that is held only for the lookup. User code, such as reading labels,
 //! runs after the lock is released, and the handles of a large result are not cloned under it.
 
-use crate::cache::page_views::ListScope;
-use crate::cache::pages::{Page, Pages};
-use crate::cache::store::SharedStore;
-use crate::observe::trace::note_lookup;
-use crate::sync::Arc;
+use crate::base::observe::trace::note_lookup;
+use crate::base::sync::Arc;
+use crate::informers::cache::page_views::ListScope;
+use crate::informers::cache::pages::{Page, Pages};
+use crate::informers::cache::store::SharedStore;
 use informer_core::lister::{Detached, HANDLES_AT_ONCE, Lister as CoreLister, Objects, TokenError, View};
 use informer_core::selector::LabelSelector;
 use informer_core::store::{IndexError, IndexValue, Lookup, Snapshot, Store, Undecodable, ValueWalk};
@@ -18,13 +18,13 @@ use std::marker::PhantomData;
 /// Reads an informer's cache. Cheap to clone. It never waits for the network or for handlers, and serves the last known
 /// state while the server is unreachable.
 ///
-/// Get one from [`informer.lister()`](crate::informer::InformerHandle::lister).
+/// Get one from [`informer.lister()`](crate::informers::informer::InformerHandle::lister).
 ///
 /// A lister does not keep its informer running. If the factory, or the informer's last `Leased` handle, is dropped without a
 /// stop, a read more than 10 s later **panics**. After `stop` or `request_stop`, the frozen cache stays readable.
 ///
 /// ```
-/// # use informer_runtime::exports as informer_tokio;
+/// # use informer_runtime::adapters::exports as informer_tokio;
 /// use informer_tokio::{DynamicObject, Error, Key, Lister, Lookup};
 ///
 /// fn report(pods: &Lister<DynamicObject>) -> Result<(), Error> {
@@ -62,13 +62,13 @@ impl<T> Lister<T> {
     }
 
     /// Creates a lister over fixed objects, for testing code that takes a lister or a
-    /// [`Context`](crate::controller::Context). If a key repeats, the last object wins. The [`version`](Self::version)
+    /// [`Context`](crate::operators::controller::Context). If a key repeats, the last object wins. The [`version`](Self::version)
     /// is empty. If no object has a namespace, the collection is cluster-scoped. For a cache that changes or has
-    /// indexes, see [`crate::informer::manual`].
+    /// indexes, see [`crate::informers::informer::manual`].
     ///
     /// ```
     /// # use informer_core::{Key, Obj, Uid, Version};
-    /// # use informer_runtime::cache::lister::Lister;
+    /// # use informer_runtime::informers::cache::lister::Lister;
     /// let light = |name: &str, on: bool| Obj::new(Key::new("hall", name), Uid::new(name), Version::new("1"), on);
     /// let lights = Lister::of([light("a", true), light("b", false)]);
     /// assert!(*lights.get(&Key::new("hall", "a")).unwrap());
@@ -135,7 +135,7 @@ impl<T> Lister<T> {
     }
 
     /// Restricts the lister to one namespace; `""` means all, as in client-go. Like
-    /// [`InformerSpec::namespace`](crate::informer::InformerSpec::namespace), it has no effect on a cluster-scoped
+    /// [`InformerSpec::namespace`](crate::informers::informer::InformerSpec::namespace), it has no effect on a cluster-scoped
     /// resource, so that an existing node never appears to be deleted.
     ///
     /// See the example on [`Lister`].
@@ -229,7 +229,7 @@ impl<T> Lister<T> {
 impl<T: Object> Lister<T> {
     /// An unordered snapshot of the objects in the lister's scope that match `selector`.
     ///
-    /// With a [label index](crate::informer::InformerHandle::label_index) on a required label (`k=v`, `k in (a,b)`,
+    /// With a [label index](crate::informers::informer::InformerHandle::label_index) on a required label (`k=v`, `k in (a,b)`,
     /// `k`, `k>5`, `k<5`), this takes time proportional to the result. A comparison that matches more than 4,096
     /// distinct numbers scans every object.
     ///
@@ -275,7 +275,7 @@ impl<T> fmt::Debug for Lister<T> {
 /// wrong. [`try_get`](Self::try_get) returns an error instead.
 ///
 /// ```
-/// # use informer_runtime::exports as informer_tokio;
+/// # use informer_runtime::adapters::exports as informer_tokio;
 /// use informer_tokio::{DynamicObject, InformerHandle, Meta, Object};
 ///
 /// fn count_by_app(pods: &InformerHandle<DynamicObject>) {

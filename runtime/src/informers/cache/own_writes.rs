@@ -6,10 +6,10 @@
 #[cfg(all(test, shuttle))]
 mod schedules;
 
-use crate::api::Deletion;
-use crate::cache::store::SharedStore;
-use crate::guard::{drop_catching_panic, drop_each};
-use crate::sync::{Arc, Mutex};
+use crate::base::guard::{drop_catching_panic, drop_each};
+use crate::base::sync::{Arc, Mutex};
+use crate::client::api::Deletion;
+use crate::informers::cache::store::SharedStore;
 use informer_core::lister::overlay::{Overlay, OverlayError, Settled, Standing};
 use informer_core::lister::{Detached, Lister};
 use informer_core::selector::LabelSelector;
@@ -22,8 +22,8 @@ use std::fmt;
 /// ```
 /// # use informer_core::{DynamicObject, Obj, Object, Resource};
 /// # use informer_runtime::Config;
-/// # use informer_runtime::factory::{FactoryCore, FactoryOptions};
-/// # use informer_runtime::informer::InformerSpec;
+/// # use informer_runtime::informers::factory::{FactoryCore, FactoryOptions};
+/// # use informer_runtime::informers::informer::InformerSpec;
 /// let pods = Resource::namespaced("", "v1", "pods", "Pod");
 /// # let factory = FactoryCore::new(Config::from_url("http://127.0.0.1:8001")?, FactoryOptions::default());
 /// # let informer = factory.informer(InformerSpec::<DynamicObject>::of(pods.clone()))?;

@@ -3,8 +3,8 @@
 #[cfg(all(test, shuttle))]
 mod schedules;
 
-use crate::sync::atomic::{Ordering, StaticU64};
-use crate::sync::{Arc, Mutex, Weak};
+use crate::base::sync::atomic::{Ordering, StaticU64};
+use crate::base::sync::{Arc, Mutex, Weak};
 use informer_core::Version;
 use informer_core::lister::{Detached, ListId, PageToken, TokenError, View};
 use informer_core::selector::LabelSelector;

@@ -6,8 +6,8 @@
 //! ```
 //! # use informer_core::{DynamicObject, Obj};
 //! # use informer_runtime::Error;
-//! # use informer_runtime::cache::lister::Lister;
-//! # use informer_runtime::cache::pages::Page;
+//! # use informer_runtime::informers::cache::lister::Lister;
+//! # use informer_runtime::informers::cache::pages::Page;
 //! /// Renders the response to `?after=TOKEN`.
 //! fn respond(pods: &Lister<DynamicObject>, after: Option<&str>) -> Result<String, Error> {
 //!     let page: Page<DynamicObject> = match after {
@@ -28,7 +28,7 @@
 //! }
 //! ```
 
-use crate::sync::Arc;
+use crate::base::sync::Arc;
 use informer_core::Obj;
 use informer_core::lister::{TokenError, View};
 use std::fmt;

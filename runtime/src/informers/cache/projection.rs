@@ -1,6 +1,6 @@
 //! Refuses a projection whose fields cannot work with its built-in kind, and warns about other unknown fields.
 
-use crate::error::Error;
+use crate::base::error::Error;
 use informer_core::__private::projection::{FieldReport, Projection, UnknownField};
 use informer_core::Resource;
 
@@ -15,7 +15,7 @@ pub(crate) fn check(
     resource: &Resource,
     reads_server_fields: bool,
 ) -> Result<Option<String>, Error> {
-    crate::api::projection::remember(projection);
+    crate::client::api::projection::remember(projection);
     let Some(projection) = projection else { return Ok(None) };
     let name = projection.name();
     let FieldReport { unknown, unset, unnamed } = projection.check_fields(resource);
@@ -27,7 +27,7 @@ pub(crate) fn check(
     }
 
     if let Some(path) = unnamed {
-        crate::observe::tracing::projection_uses_json(name, if path.is_empty() { "the object" } else { &path });
+        crate::base::observe::tracing::projection_uses_json(name, if path.is_empty() { "the object" } else { &path });
     }
     Ok((!unknown.is_empty()).then(|| {
         format!(

@@ -1,7 +1,7 @@
 //! [`ReadHooks`]: the callbacks that run before a cache is read, under no lock of its store.
 
-use crate::sync::atomic::{AtomicBool, Ordering};
-use crate::sync::{Mutex, OnceLock};
+use crate::base::sync::atomic::{AtomicBool, Ordering};
+use crate::base::sync::{Mutex, OnceLock};
 use std::panic::AssertUnwindSafe;
 
 type Check = OnceLock<AssertUnwindSafe<Box<dyn Fn() + Send + Sync>>>;

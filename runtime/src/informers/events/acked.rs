@@ -10,8 +10,8 @@
 //! Threads use [`Items`]. Async adapters wait with their own timer, as [`NextItem`] directs.
 //!
 //! ```
-//! # use informer_runtime::events::acked::{ItemOptions, Items};
-//! # use informer_runtime::informer::InformerHandle;
+//! # use informer_runtime::informers::events::acked::{ItemOptions, Items};
+//! # use informer_runtime::informers::informer::InformerHandle;
 //! fn copy(pods: &InformerHandle<String>, write: impl Fn(&str) -> Result<(), String>) {
 //!     for item in Items::new(pods, ItemOptions::default()) {
 //!         match item.object().map_or(Ok(()), |pod| write(pod)) {
@@ -26,21 +26,21 @@
 #[cfg(all(test, shuttle))]
 mod schedules;
 
-use crate::cache::lister::Lister;
-use crate::clock::{Clock, random_seed};
-use crate::events::Filtering;
-use crate::guard::lock_order::{self, Held, Level};
-use crate::guard::{self, Quiet};
-use crate::guard::{drop_catching_panic, drop_each};
-use crate::handler::{
-    Channel, DeferredDrop, Deliveries, HandlerOptions, Lent, Next, OnSynced, OwnQueue, Registration, Seal,
+use crate::base::clock::{Clock, random_seed};
+use crate::base::guard::lock_order::{self, Held, Level};
+use crate::base::guard::{self, CatchDropPanic};
+use crate::base::guard::{drop_catching_panic, drop_each};
+use crate::base::observe::{Observed, Observer, notify_observer};
+use crate::base::sync::{Arc, Mutex, MutexGuard, Signal, deadline};
+use crate::informers::cache::lister::Lister;
+use crate::informers::events::Filtering;
+use crate::informers::handler::{
+    BorrowedDelivery, Channel, DeferredDrop, Deliveries, HandlerOptions, Next, OnSynced, OwnQueue, Registration, Seal,
 };
-use crate::informer::namespaces::NamespaceSet;
-use crate::informer::{ForAdapters, InformerHandle};
-use crate::observe::{Observed, Observer, notify_observer};
-use crate::sync::{Arc, Mutex, MutexGuard, Signal, deadline};
+use crate::informers::informer::namespaces::NamespaceSet;
+use crate::informers::informer::{ForAdapters, InformerHandle};
 use informer_core::__private::acked::{enqueue_hidden_deletions, is_unfinished, objects_of_item};
-use informer_core::controller::acked::{Acknowledged, Given};
+use informer_core::controller::acked::{Acknowledged, InFlight};
 use informer_core::controller::{Counts, Verdict};
 use informer_core::listener::{DEFAULT_LIMIT, Notification, Overflow};
 use informer_core::queue::{Limiter, QueueConfig};
@@ -164,7 +164,7 @@ impl<T: Send + Sync + 'static> ItemSource<T> {
         handler.own_queue = Some(OwnQueue::Items(Arc::new(move |key| is_unfinished(&queue.lock(), key))));
         handler.is_filtered = filter.is_some();
 
-        let on_synced = handler.on_synced.clone().map(Quiet::new);
+        let on_synced = handler.on_synced.clone().map(CatchDropPanic::new);
         let (registration, mut deliveries) = informer.channel(handler);
         deliveries.has_own_queue = true;
         deliveries.channel().mark_as_pulled();
@@ -203,23 +203,23 @@ impl<T: Send + Sync + 'static> ItemSource<T> {
             let hidden_before = deliveries.hidden;
             let next = deliveries.next_keeping(&mut delivered);
             let filtered = match (&next, &mut filter) {
-                (Next::Delivery(Lent::Notification(notification)), Some(filter)) => {
+                (Next::Delivery(BorrowedDelivery::Notification(notification)), Some(filter)) => {
                     shared.apply_filter(filter, notification, &mut owned)
                 }
-                (Next::Delivery(Lent::Notification(notification)), None) => Some(*notification),
-                (Next::Delivery(Lent::Synced) | Next::Empty(_) | Next::Closed, _) => None,
+                (Next::Delivery(BorrowedDelivery::Notification(notification)), None) => Some(*notification),
+                (Next::Delivery(BorrowedDelivery::Synced) | Next::Empty(_) | Next::Closed, _) => None,
             };
             let mut machine = shared.machine.lock();
             let now = shared.clock.now();
             let mut was_idle = machine.waiting() == 0;
             let was_empty = matches!(next, Next::Empty(_));
             match next {
-                Next::Delivery(Lent::Notification(_)) => {
+                Next::Delivery(BorrowedDelivery::Notification(_)) => {
                     if let Some(filtered) = filtered {
                         machine.tell(now, filtered);
                     }
                 }
-                Next::Delivery(Lent::Synced) => machine.told_initial(),
+                Next::Delivery(BorrowedDelivery::Synced) => machine.told_initial(),
                 Next::Empty(_) => {}
                 Next::Closed => {
                     machine.stop();
@@ -364,7 +364,7 @@ impl<T> Shared<T> {
         }
     }
 
-    fn acknowledge(&self, given: Given<T>, verdict: Verdict) {
+    fn acknowledge(&self, given: InFlight<T>, verdict: Verdict) {
         // These may be the last handles. Keep them, so that the user's destructors do not run under the lock.
         let objects = objects_of_item(&given);
         let mut machine = self.machine.lock();
@@ -402,13 +402,13 @@ impl<T> Shared<T> {
 #[must_use = "an item that is dropped unacknowledged counts as a failure and is retried"]
 pub struct Item<T> {
     /// The core's item; `None` once it is acknowledged.
-    given: Option<Given<T>>,
+    given: Option<InFlight<T>>,
     watched: bool,
     shared: Arc<Shared<T>>,
 }
 
 impl<T> Item<T> {
-    fn given(&self) -> &Given<T> {
+    fn given(&self) -> &InFlight<T> {
         self.given.as_ref().expect("acknowledging consumes the item")
     }
 
@@ -433,7 +433,7 @@ impl<T> Item<T> {
     /// object is gone. An object that is created and deleted before its first item gets none.
     ///
     /// In a key's first item, it is the object of the initial state or of the [saved
-    /// state](crate::informer::InformerSpec::preloaded) if that was deleted or replaced, and otherwise `None`.
+    /// state](crate::informers::informer::InformerSpec::preloaded) if that was deleted or replaced, and otherwise `None`.
     pub fn last(&self) -> Option<&Obj<T>> {
         self.given().last()
     }

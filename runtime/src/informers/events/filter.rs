@@ -1,18 +1,18 @@
 //! Wraps a handler so that it sees only the objects that pass a filter.
 
-use crate::clock::random_seed;
-use crate::guard::{Quiet, drop_each};
+use crate::base::clock::random_seed;
+use crate::base::guard::{CatchDropPanic, drop_each};
 use informer_core::listener::Notification;
 use informer_core::listener::filter::Filter;
 use informer_core::{Key, Obj};
 use std::borrow::Cow;
 
 /// A filter that drops its objects one by one, catching their panics.
-pub(crate) struct Filtering<T>(Quiet<Filter<T>>);
+pub(crate) struct Filtering<T>(CatchDropPanic<Filter<T>>);
 
 impl<T> Filtering<T> {
     pub(crate) fn new(keep: impl FnMut(&Obj<T>) -> bool + Send + Sync + 'static) -> Self {
-        Filtering(Quiet::new(Filter::new(random_seed(), keep)))
+        Filtering(CatchDropPanic::new(Filter::new(random_seed(), keep)))
     }
 
     pub(crate) fn apply<'a>(&mut self, notification: &'a Notification<T>) -> Option<Cow<'a, Notification<T>>> {
@@ -41,7 +41,7 @@ where
     T: Send + Sync + 'static,
 {
     let mut filter = Filtering::new(keep);
-    let mut function = Quiet::new(function);
+    let mut function = CatchDropPanic::new(function);
     move |event: &Notification<T>| {
         if let Some(event) = filter.apply(event) {
             function(&event);

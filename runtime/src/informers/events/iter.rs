@@ -1,9 +1,9 @@
 //! [`Events`]: a blocking iterator over notifications.
 
 use super::{Event, Feed, Filtering, NextEvent};
-use crate::handler::{HandlerOptions, Registration};
-use crate::informer::InformerHandle;
-use crate::sync::deadline;
+use crate::base::sync::deadline;
+use crate::informers::handler::{HandlerOptions, Registration};
+use crate::informers::informer::InformerHandle;
 use informer_core::Obj;
 use informer_core::listener::{Delivery, Notification};
 use std::fmt;

@@ -8,8 +8,8 @@
 //! ```
 //! # use informer_core::Obj;
 //! # use informer_core::listener::{Delivery, Notification};
-//! # use informer_runtime::events::Events;
-//! # use informer_runtime::informer::InformerHandle;
+//! # use informer_runtime::informers::events::Events;
+//! # use informer_runtime::informers::informer::InformerHandle;
 //! fn print(pods: &InformerHandle<String>) {
 //!     for event in Events::new(pods, Default::default()) {
 //!         println!("{event}");
@@ -46,12 +46,12 @@ pub use iter::Events;
 #[cfg(feature = "async")]
 pub use stream::EventStream;
 
-use crate::guard::{self, Quiet};
-use crate::handler::{Deliveries, HandlerOptions, Lent, Next, OnSynced, Registration};
-use crate::informer::{ForAdapters, InformerHandle};
-use crate::observe::{Observer, notify_observer};
+use crate::base::guard::{self, CatchDropPanic};
+use crate::base::observe::{Observer, notify_observer};
 #[cfg(feature = "async")]
-use crate::sync::Place;
+use crate::base::sync::Place;
+use crate::informers::handler::{BorrowedDelivery, Deliveries, HandlerOptions, Next, OnSynced, Registration};
+use crate::informers::informer::{ForAdapters, InformerHandle};
 use informer_core::listener::{Delivery, Notification};
 use std::borrow::Cow;
 
@@ -104,7 +104,7 @@ enum NextEvent<E> {
 
 impl<T: Send + Sync + 'static> Feed<T> {
     fn new(informer: &InformerHandle<T>, options: HandlerOptions, filter: Option<Filtering<T>>) -> Self {
-        let on_synced = options.on_synced.clone().map(Quiet::new);
+        let on_synced = options.on_synced.clone().map(CatchDropPanic::new);
         let observer = informer.observer();
         let (registration, deliveries) = informer.channel(HandlerOptions { is_filtered: filter.is_some(), ..options });
         deliveries.channel().mark_as_pulled();
@@ -127,11 +127,11 @@ impl<T> Feed<T> {
             let passed = match self.deliveries.try_next() {
                 Next::Closed => return NextEvent::Closed,
                 Next::Empty(seen) => return NextEvent::Empty(seen),
-                Next::Delivery(Lent::Notification(notification)) => match &mut self.filter {
+                Next::Delivery(BorrowedDelivery::Notification(notification)) => match &mut self.filter {
                     None => Ok(Some(notification.clone())),
                     Some(filter) => guard::call(|| filter.apply(notification).map(Cow::into_owned)),
                 },
-                Next::Delivery(Lent::Synced) => {
+                Next::Delivery(BorrowedDelivery::Synced) => {
                     self.deliveries
                         .synced(self.on_synced.take(), |panic| notify_observer(self.observer.as_ref(), panic));
                     if let Some(event) = E::of(Delivery::Synced) {

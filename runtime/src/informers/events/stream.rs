@@ -1,8 +1,8 @@
 //! [`EventStream`]: the events of an informer for a task.
 
 use super::{Event, Feed, Filtering, NextEvent};
-use crate::handler::{HandlerOptions, Registration};
-use crate::informer::InformerHandle;
+use crate::informers::handler::{HandlerOptions, Registration};
+use crate::informers::informer::InformerHandle;
 use futures_core::Stream;
 use informer_core::Obj;
 use informer_core::listener::{Delivery, Notification};
@@ -21,8 +21,8 @@ const BURST: u32 = 64;
 /// The registration becomes synced when you request the first event after the initial state.
 ///
 /// ```
-/// # use informer_runtime::events::EventStream;
-/// # use informer_runtime::informer::InformerHandle;
+/// # use informer_runtime::informers::events::EventStream;
+/// # use informer_runtime::informers::informer::InformerHandle;
 /// async fn print(pods: &InformerHandle<String>) {
 ///     let mut events = EventStream::new(pods, Default::default());
 ///     while let Some(event) = events.next().await {

@@ -1,8 +1,8 @@
 //! [`HaltedControllers`]: the controllers that have stopped because a source has ended.
 
-use crate::informer::{Ending, Status};
-use crate::sync::atomic::{AtomicBool, Ordering};
-use crate::sync::{Arc, Mutex};
+use crate::base::sync::atomic::{AtomicBool, Ordering};
+use crate::base::sync::{Arc, Mutex};
+use crate::informers::informer::{Ending, Status};
 
 /// The halted controllers of one factory. A controller itself is freed when its workers end.
 #[derive(Default)]

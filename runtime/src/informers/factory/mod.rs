@@ -9,31 +9,31 @@ pub(crate) mod supervisor;
 pub(crate) mod waits;
 
 #[doc(hidden)]
-pub use crate::sync::{Life, Lives};
+pub use crate::base::sync::{WaitGroup, WaitGroupGuard};
 pub(crate) use options::AnyClient;
 pub use options::FactoryOptions;
 #[doc(hidden)]
 pub use refcount::Lease;
 pub use refcount::Leased;
 
-use crate::api::plan_log::PlanLog;
-use crate::clock::{Clock, random_seed, system_wall_clock};
-use crate::config::Config;
-use crate::error::{Error, Lagging};
-use crate::factory::registry::{Hold, InformerRegistry};
-use crate::guard;
-use crate::informer::decode_pool::DecodePool;
-use crate::informer::driver::Drive;
-use crate::informer::manual::{FedSpec, Feeder};
-use crate::informer::namespaces::{NamespaceSet, Namespaces, SetKind, checked_names};
-use crate::informer::rollbacks::SharedRollbacks;
-use crate::informer::source::Source;
-use crate::informer::{Abandoned, FactoryShared, Health, InformerHandle, InformerSpec};
-use crate::observe::panics::PanicLog;
-use crate::observe::trace::Trace;
-use crate::observe::{Gate, Observed, Observer};
-use crate::sync::atomic::{AtomicBool, Ordering};
-use crate::sync::{Arc, Mutex, OnceLock, Signal, Weak};
+use crate::base::clock::{Clock, random_seed, system_wall_clock};
+use crate::base::error::{Error, Lagging};
+use crate::base::guard;
+use crate::base::observe::panics::PanicLog;
+use crate::base::observe::trace::Trace;
+use crate::base::observe::{Gate, Observed, Observer};
+use crate::base::sync::atomic::{AtomicBool, Ordering};
+use crate::base::sync::{Arc, Mutex, OnceLock, Signal, Weak};
+use crate::client::api::plan_log::PlanLog;
+use crate::client::config::Config;
+use crate::informers::factory::registry::{Hold, InformerRegistry};
+use crate::informers::informer::decode_pool::DecodePool;
+use crate::informers::informer::driver::Drive;
+use crate::informers::informer::manual::{FedSpec, Feeder};
+use crate::informers::informer::namespaces::{NamespaceSet, Namespaces, SetKind, checked_names};
+use crate::informers::informer::rollbacks::SharedRollbacks;
+use crate::informers::informer::source::Source;
+use crate::informers::informer::{Abandoned, FactoryShared, Health, InformerHandle, InformerSpec};
 use informer_core::informer::registry::Scope;
 use informer_core::wire::Request;
 use std::any::Any;
@@ -86,13 +86,13 @@ pub struct FactoryCore {
     /// `start` was called at least once.
     pub(crate) has_started: AtomicBool,
     held: AtomicBool,
-    wait_group: Arc<Lives>,
+    wait_group: Arc<WaitGroup>,
 }
 
 impl FactoryCore {
     /// Creates a factory without informers.
     pub fn new(config: Config, options: FactoryOptions) -> Self {
-        let wait_group = Arc::new(Lives::default());
+        let wait_group = Arc::new(WaitGroup::default());
         let is_async = options.async_runtime.is_some();
         let decode_threads = options.decode_threads.unwrap_or_else(|| DecodePool::default_threads(is_async));
         let new_pool = if is_async { DecodePool::for_tasks } else { DecodePool::new };
@@ -184,7 +184,7 @@ impl FactoryCore {
     }
 
     /// The wait group of everything that a stop waits for.
-    pub fn lives(&self) -> &Arc<Lives> {
+    pub fn wait_group(&self) -> &Arc<WaitGroup> {
         &self.wait_group
     }
 
@@ -323,7 +323,7 @@ impl FactoryCore {
         }
     }
 
-    /// Creates a [manually populated informer](crate::informer::manual) and its feeder. It can be fed at once; its
+    /// Creates a [manually populated informer](crate::informers::informer::manual) and its feeder. It can be fed at once; its
     /// timers run after the next start.
     ///
     /// # Errors

@@ -1,16 +1,16 @@
 //! [`FactoryOptions`]: the settings of a factory.
 
 use super::registry::InformerRegistry;
-use crate::clock::{AsyncRuntime, WallClock};
-use crate::informer::InformerDefaults;
-use crate::observe::{Gate, Observer, ResponseHook};
-use crate::sync::{Arc, Weak};
+use crate::base::clock::{AsyncRuntime, WallClock};
+use crate::base::observe::{Gate, Observer, ResponseHook};
+use crate::base::sync::{Arc, Weak};
+use crate::informers::informer::InformerDefaults;
 use std::any::Any;
 
 /// The observer and the defaults of a factory's informers. Pass them to `Factory::with_options`.
 ///
 /// ```
-/// # use informer_runtime::exports as informer_tokio;
+/// # use informer_runtime::adapters::exports as informer_tokio;
 /// use informer_tokio::{FactoryOptions, caching::InformerDefaults};
 ///
 /// let options = FactoryOptions::default().with_defaults(InformerDefaults::new().namespace("web"));
@@ -46,7 +46,7 @@ pub struct FactoryOptions {
     pub(crate) needs_fresh_caches: bool,
     /// Set by `ManagerOptions::standby_on_lease_loss`.
     pub(crate) rejoins: bool,
-    pub(crate) parent_shared: Weak<crate::informer::FactoryShared>,
+    pub(crate) parent_shared: Weak<crate::informers::informer::FactoryShared>,
     /// Controllers keep the recent runs of each key, for the status page.
     pub(crate) records_runs: bool,
     /// Set by [`member_cluster`](Self::member_cluster).
@@ -79,7 +79,7 @@ impl FactoryOptions {
     /// - The member's responses are not taken for the hub's. Its 403 is no missing permission of the operator, and an
     ///   object with the parent's kind and name is not the parent.
     ///
-    /// Check [`is_readable`](crate::informer::InformerHandle::is_readable) before you read such a cache. A reconcile
+    /// Check [`is_readable`](crate::informers::informer::InformerHandle::is_readable) before you read such a cache. A reconcile
     /// that reads a cache that is behind cannot write, and is retried. **That guard misses a read on a spawned task or
     /// thread**, which can then create a duplicate. An informer that is no source is not guarded at all.
     ///

@@ -1,7 +1,7 @@
 //! [`Leased`]: a reference-counted informer that stops with its last user.
 
-use crate::informer::{InformerHandle, Inner};
-use crate::sync::Arc;
+use crate::base::sync::Arc;
+use crate::informers::informer::{InformerHandle, Inner};
 use std::fmt;
 use std::ops::Deref;
 

@@ -4,18 +4,18 @@
 //! wait for the sync ─► the driver copies the store, and adds a barrier to each ring ─► wait for the barriers
 //! ```
 //!
-//! The result also has the [kept objects](crate::handler::KeptObjects), whose deletion no barrier has waited for.
+//! The result also has the [kept objects](crate::informers::handler::KeptObjects), whose deletion no barrier has waited for.
 //!
 //! `drain_and_save` leaves a [`Seal`]. Until another handler is attached, a later save waits for the same barriers, and
 //! returns the state at the seal.
 
 use super::FactoryCore;
 use super::waits::{SyncWait, Wait};
-use crate::error::Error;
-use crate::guard::{self, Quiet};
-use crate::handler::{AnyChannel, Barrier, BarrierState, Seal};
-use crate::informer::{Command, InformerHandle};
-use crate::sync::{Arc, Mutex};
+use crate::base::error::Error;
+use crate::base::guard::{self, CatchDropPanic};
+use crate::base::sync::{Arc, Mutex};
+use crate::informers::handler::{AnyChannel, Barrier, BarrierState, Seal};
+use crate::informers::informer::{Command, InformerHandle};
 use informer_core::store::Store;
 use informer_core::store::checkpoint::Saved;
 
@@ -40,7 +40,7 @@ pub struct SaveWait<T> {
 
 /// A state, and what to wait for before returning it.
 struct Taken<T> {
-    saved: Quiet<Option<Saved<T>>>,
+    saved: CatchDropPanic<Option<Saved<T>>>,
     /// The position of the state's last commit, as the kept objects count.
     position: u64,
     barriers: Vec<Barrier>,
@@ -95,7 +95,7 @@ fn take_sealed<T: Send + Sync + 'static>(informer: &InformerHandle<T>, seal: Arc
     let store = seal.store::<T>();
     let saved = informer.saved_of(&store.snapshot(), store.version().to_version());
     Taken {
-        saved: Quiet::new(Some(saved)),
+        saved: CatchDropPanic::new(Some(saved)),
         position: seal.position,
         barriers: seal.barriers().to_vec(),
         _seal: Some(seal),
@@ -121,7 +121,7 @@ fn take_current<T: Send + Sync + 'static>(
         informer.0.seal.lock().clone_from(&seal);
         informer.0.sweep_kept();
     }
-    Taken { saved: Quiet::new(saved), position, barriers, _seal: seal }
+    Taken { saved: CatchDropPanic::new(saved), position, barriers, _seal: seal }
 }
 
 impl<T: Send + Sync + 'static> Wait for SaveWait<T> {

@@ -4,11 +4,12 @@
 //! So other threads can request, start and stop informers without failing it or prolonging it.
 
 use super::FactoryCore;
-use crate::error::{Error, Lagging};
-use crate::guard::{self, lock_order::Level};
-use crate::informer::{AnyCache, InformerHandle, Round, Status};
-use crate::sync::atomic::Ordering;
-use crate::sync::{Arc, deadline};
+use crate::base::error::{Error, Lagging};
+use crate::base::guard;
+use crate::base::guard::lock_order::Level;
+use crate::base::sync::atomic::Ordering;
+use crate::base::sync::{Arc, deadline};
+use crate::informers::informer::{AnyCache, InformerHandle, Round, Status};
 use std::time::{Duration, Instant};
 
 /// A condition that an adapter polls whenever the factory's [`changed`](FactoryCore::changed) signal is notified.

@@ -2,8 +2,8 @@
 
 use super::channel::{Channel, Hooks, Report};
 use super::shared::HandlerShared;
-use crate::guard::Quiet;
-use crate::sync::Arc;
+use crate::base::guard::CatchDropPanic;
+use crate::base::sync::Arc;
 use informer_core::Key;
 use informer_core::informer::HandlerId;
 use informer_core::listener::RingStats;
@@ -49,7 +49,7 @@ impl dyn AnyChannel {
     }
 
     pub(crate) fn quarantine_changed(&self, changes: &[QuarantineChange]) {
-        if let Some(hook) = &Quiet::new(self.hooks()).on_quarantine {
+        if let Some(hook) = &CatchDropPanic::new(self.hooks()).on_quarantine {
             for change in changes {
                 hook(change);
             }
@@ -57,7 +57,7 @@ impl dyn AnyChannel {
     }
 
     pub(crate) fn left_out(&self, keys: &[Key]) {
-        if let Some(hook) = &Quiet::new(self.hooks()).on_left_out {
+        if let Some(hook) = &CatchDropPanic::new(self.hooks()).on_left_out {
             for key in keys {
                 hook(key);
             }
@@ -65,7 +65,7 @@ impl dyn AnyChannel {
     }
 
     pub(crate) fn install_changed(&self) {
-        if let Some(hook) = &Quiet::new(self.hooks()).on_install_change {
+        if let Some(hook) = &CatchDropPanic::new(self.hooks()).on_install_change {
             hook();
         }
     }

@@ -2,8 +2,8 @@
 
 use super::channel::Channel;
 use super::shared::HandlerShared;
-use crate::sync::Arc;
-use crate::sync::atomic::Ordering;
+use crate::base::sync::Arc;
+use crate::base::sync::atomic::Ordering;
 
 /// A mark in one handler's ring.
 #[derive(Clone)]

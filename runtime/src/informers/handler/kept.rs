@@ -12,9 +12,9 @@
 
 use super::options::OwnQueue;
 use super::shared::HandlerShared;
-use crate::guard::Quiet;
-use crate::sync::atomic::Ordering;
-use crate::sync::{Arc, Mutex};
+use crate::base::guard::CatchDropPanic;
+use crate::base::sync::atomic::Ordering;
+use crate::base::sync::{Arc, Mutex};
 use informer_core::__private::saved::{ChangeKind, ConsumerId, EarlierObjects, Unfinished};
 use informer_core::listener::Notification;
 use informer_core::time::{Duration, Time};
@@ -25,7 +25,7 @@ use std::collections::HashSet;
 /// The shortest interval between the sweeps that follow commits. A sweep visits every kept object.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
 
-/// A `Quiet<Obj<T>>` of the informer's object type. Without that type, the bookkeeping is compiled only once.
+/// A `CatchDropPanic<Obj<T>>` of the informer's object type. Without that type, the bookkeeping is compiled only once.
 type AnyObject = Arc<dyn Any + Send + Sync>;
 
 /// The deleted and replaced objects whose change a handler has not finished with.
@@ -226,7 +226,7 @@ fn classify<T>(change: &Notification<T>) -> Option<(ChangeKind, &Obj<T>)> {
 }
 
 fn erase<T: Send + Sync + 'static>(object: &Obj<T>) -> AnyObject {
-    Arc::new(Quiet::new(object.clone()))
+    Arc::new(CatchDropPanic::new(object.clone()))
 }
 
 fn restore_all<T: 'static>(objects: &EarlierObjects<AnyObject>) -> EarlierObjects<Obj<T>> {
@@ -237,6 +237,7 @@ fn restore_all<T: 'static>(objects: &EarlierObjects<AnyObject>) -> EarlierObject
 }
 
 fn restore<T: 'static>(object: &AnyObject) -> Obj<T> {
-    let object: &Quiet<Obj<T>> = object.downcast_ref().expect("a kept object has the object type of its informer");
+    let object: &CatchDropPanic<Obj<T>> =
+        object.downcast_ref().expect("a kept object has the object type of its informer");
     Obj::clone(object)
 }

@@ -2,8 +2,8 @@
 
 use super::any_channel::AnyChannel;
 use super::shared::HandlerShared;
-use crate::sync::atomic::Ordering;
-use crate::sync::{Arc, Weak};
+use crate::base::sync::atomic::Ordering;
+use crate::base::sync::{Arc, Weak};
 use informer_core::informer::HandlerId;
 use informer_core::time::{Duration, Time};
 

@@ -1,19 +1,19 @@
 //! [`HandlerOptions`]: the settings of one handler.
 
-use crate::guard::Quiet;
-use crate::sync::Arc;
+use crate::base::guard::CatchDropPanic;
+use crate::base::sync::Arc;
 use informer_core::Key;
 use informer_core::listener::{Overflow, Recreated};
 use informer_core::time::Duration;
 use std::fmt;
 
 /// The [`HandlerOptions::on_synced`] callback, as an adapter holds it.
-pub type OnSynced = Quiet<Arc<dyn Fn() + Send + Sync>>;
+pub type OnSynced = CatchDropPanic<Arc<dyn Fn() + Send + Sync>>;
 
 /// The settings of one handler. Pass them to `Informer::handle_with`.
 ///
 /// ```
-/// # use informer_runtime::exports as informer_tokio;
+/// # use informer_runtime::adapters::exports as informer_tokio;
 /// use informer_tokio::handlers::HandlerOptions;
 /// use std::time::Duration;
 ///
@@ -30,7 +30,7 @@ pub struct HandlerOptions {
     /// The resync period. `None` uses the informer's, and zero turns resync off.
     pub resync: Option<Duration>,
     /// What happens when the handler falls behind. Under [`Overflow::Pause`],
-    /// [`held_up_by`](crate::informer::InformerHandle::held_up_by) names the handlers that block the informer. Up to
+    /// [`held_up_by`](crate::informers::informer::InformerHandle::held_up_by) names the handlers that block the informer. Up to
     /// eight notifications that the handler has already claimed are neither counted nor coalesced.
     pub overflow: Overflow,
     /// How an object that was deleted and recreated unseen is delivered.
@@ -98,7 +98,7 @@ impl HandlerOptions {
     ///
     /// ```
     /// # use informer_core::listener::Overflow;
-    /// # use informer_runtime::handler::HandlerOptions;
+    /// # use informer_runtime::informers::handler::HandlerOptions;
     /// let options = HandlerOptions::named("audit").with_overflow(Overflow::Pause { limit: 100 });
     /// assert_eq!(options.overflow, Overflow::Pause { limit: 100 });
     /// ```
@@ -112,7 +112,7 @@ impl HandlerOptions {
     ///
     /// ```
     /// # use informer_core::listener::Recreated;
-    /// # use informer_runtime::handler::HandlerOptions;
+    /// # use informer_runtime::informers::handler::HandlerOptions;
     /// let options = HandlerOptions::named("dns").with_recreated(Recreated::Flagged);
     /// assert_eq!((options.recreated, HandlerOptions::default().recreated), (Recreated::Flagged, Recreated::Split));
     /// ```

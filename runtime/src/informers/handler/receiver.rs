@@ -9,7 +9,7 @@
 //! | The rest of the cursor | A compare-and-swap | `advance_to_new_claim` |
 //! | The ring | The channel's lock | `take_from_ring` |
 //!
-//! The cursor is the core's [`Walk`], which `Ring::turn` lends. Its `place` is its position, `reach` is the position a few
+//! The cursor is the core's [`Cursor`], which `Ring::turn` lends. Its `place` is its position, `reach` is the position a few
 //! notifications later, and `stretch` is the slice up to a position. `take_made` takes a notification that the cursor
 //! owns, as in a resync.
 //!
@@ -18,17 +18,17 @@
 use super::channel::{Channel, Marker, Report};
 use super::options::OnSynced;
 use super::progress::Marks;
-use crate::guard::drop_each;
-use crate::observe::Observed;
-use crate::sync::atomic::Ordering;
-use crate::sync::{Arc, Signal};
-use informer_core::listener::{self, Notification, Turn, Walk};
+use crate::base::guard::drop_each;
+use crate::base::observe::Observed;
+use crate::base::sync::atomic::Ordering;
+use crate::base::sync::{Arc, Signal};
+use informer_core::listener::{self, Cursor, Notification, Turn};
 
 /// The consuming end of a handler, for an adapter's loop.
 pub struct Deliveries<T> {
     pub(super) channel: Arc<Channel<T>>,
     /// The cursor over the current batch or snapshot.
-    pub(super) cursor: Option<Walk<T>>,
+    pub(super) cursor: Option<Cursor<T>>,
     /// The end of the claimed range of `cursor`. That range is delivered unless the handler is closed.
     claim_end: usize,
     /// The consumer moves notifications to a queue of its own, so they are not processed when they leave the ring. The
@@ -46,19 +46,19 @@ pub struct Deliveries<T> {
 
 /// A borrowed delivery. [`Delivery`](listener::Delivery) is the owned form.
 #[derive(Debug)]
-pub enum Lent<'a, T> {
+pub enum BorrowedDelivery<'a, T> {
     /// A change to pass to the handler.
     Notification(&'a Notification<T>),
     /// The whole initial state has been delivered. Occurs once.
     Synced,
 }
 
-impl<T> Lent<'_, T> {
+impl<T> BorrowedDelivery<'_, T> {
     /// Returns the owned form, which clones at most two object handles.
     pub fn to_owned(&self) -> listener::Delivery<T> {
         match self {
-            Lent::Notification(notification) => listener::Delivery::Notification((*notification).clone()),
-            Lent::Synced => listener::Delivery::Synced,
+            BorrowedDelivery::Notification(notification) => listener::Delivery::Notification((*notification).clone()),
+            BorrowedDelivery::Synced => listener::Delivery::Synced,
         }
     }
 }
@@ -67,7 +67,7 @@ impl<T> Lent<'_, T> {
 #[derive(Debug)]
 pub enum Next<'a, T> {
     /// Something to deliver.
-    Delivery(Lent<'a, T>),
+    Delivery(BorrowedDelivery<'a, T>),
     /// Nothing is buffered. Wait past this generation of the signal.
     Empty(u64),
     /// The handler was removed or the informer stopped.
@@ -106,7 +106,7 @@ impl<T> Deliveries<T> {
     pub(crate) fn next_keeping(&mut self, delivered: &mut DeferredDrop<T>) -> Next<'_, T> {
         match self.advance(delivered) {
             Found::Notification => Next::Delivery(self.current()),
-            Found::Synced => Next::Delivery(Lent::Synced),
+            Found::Synced => Next::Delivery(BorrowedDelivery::Synced),
             Found::Empty(seen) => Next::Empty(seen),
             Found::Closed => Next::Closed,
         }
@@ -180,7 +180,7 @@ impl<T> Deliveries<T> {
         self.hidden = buffer.ring.stats().hidden;
         let taken_before = self.taken;
         let found = match turn {
-            Some(Turn::Walk(cursor)) => {
+            Some(Turn::Cursor(cursor)) => {
                 // The cursor's first notification counts as claimed. Only a borrowed cursor has more to claim.
                 if buffer.ring.is_lent() {
                     channel.position.store(cursor.place(), Ordering::Release);
@@ -224,9 +224,9 @@ impl<T> Deliveries<T> {
     }
 
     /// The delivery after [`Found::Notification`].
-    fn current(&self) -> Lent<'_, T> {
+    fn current(&self) -> BorrowedDelivery<'_, T> {
         let cursor = self.cursor.as_ref().expect("a notification was found, so there is a cursor");
-        Lent::Notification(cursor.current())
+        BorrowedDelivery::Notification(cursor.current())
     }
 
     /// The current notification and the rest of its claim. The caller must check [`is_closed`](Self::is_closed) before
@@ -264,7 +264,7 @@ impl<T> Deliveries<T> {
     }
 
     /// Blocks until the next delivery. `None` when the handler is closed.
-    pub fn next_blocking(&mut self) -> Option<Lent<'_, T>> {
+    pub fn next_blocking(&mut self) -> Option<BorrowedDelivery<'_, T>> {
         loop {
             // A separate statement, so that `DeferredDrop` is dropped before the wait.
             let found = self.advance(&mut DeferredDrop::default());
@@ -274,14 +274,14 @@ impl<T> Deliveries<T> {
                 }
                 Found::Closed => return None,
                 Found::Notification => return Some(self.current()),
-                Found::Synced => return Some(Lent::Synced),
+                Found::Synced => return Some(BorrowedDelivery::Synced),
             }
         }
     }
 
     /// Like [`next_blocking`](Self::next_blocking), for an async task.
     #[cfg(feature = "async")]
-    pub async fn next(&mut self) -> Option<Lent<'_, T>> {
+    pub async fn next(&mut self) -> Option<BorrowedDelivery<'_, T>> {
         loop {
             // A separate statement, so that `DeferredDrop` is dropped before the wait.
             let found = self.advance(&mut DeferredDrop::default());
@@ -289,7 +289,7 @@ impl<T> Deliveries<T> {
                 Found::Empty(seen) => self.channel.signal.past(seen).await,
                 Found::Closed => return None,
                 Found::Notification => return Some(self.current()),
-                Found::Synced => return Some(Lent::Synced),
+                Found::Synced => return Some(BorrowedDelivery::Synced),
             }
         }
     }
@@ -303,7 +303,7 @@ impl<T> Deliveries<T> {
     /// Counts a panic in the call for the [last delivery](Self::try_next), and passes it to `report`. That delivery is
     /// not repeated.
     pub fn mark_panic(&self, text: &str, report: impl FnOnce(&Observed<'_>)) {
-        self.channel.mark_panic(self.cursor.as_ref().map(Walk::current), text, report);
+        self.channel.mark_panic(self.cursor.as_ref().map(Cursor::current), text, report);
     }
 }
 
@@ -312,7 +312,7 @@ pub(crate) struct DeferredDrop<T> {
     /// The last notification, if it was not part of a batch.
     owned: Option<Notification<T>>,
     /// A cursor that has reached its end or was recalled.
-    cursor: Option<Walk<T>>,
+    cursor: Option<Cursor<T>>,
 }
 
 impl<T> Default for DeferredDrop<T> {
@@ -333,7 +333,7 @@ impl<T> Drop for DeferredDrop<T> {
         if let Some(owned) = self.owned.take() {
             drop_each(owned.into_objects());
         }
-        match self.cursor.take().map(Walk::try_into_batch) {
+        match self.cursor.take().map(Cursor::try_into_batch) {
             Some(Ok(batch)) => drop_each(batch.into_objects()),
             Some(Err(cursor)) => drop_each(cursor.into_objects()),
             None => {}

@@ -2,10 +2,10 @@
 
 use super::any_channel::AnyChannel;
 use super::shared::HandlerShared;
-use crate::error::Error;
-use crate::guard;
-use crate::sync::atomic::Ordering;
-use crate::sync::{Arc, Signal, deadline};
+use crate::base::error::Error;
+use crate::base::guard;
+use crate::base::sync::atomic::Ordering;
+use crate::base::sync::{Arc, Signal, deadline};
 use informer_core::informer::HandlerId;
 use informer_core::listener::RingStats;
 use informer_core::time::Duration;
@@ -17,7 +17,7 @@ type Remove = dyn Fn(HandlerId) + Send + Sync;
 /// Inspects or removes a handler. Dropping it leaves the handler running.
 ///
 /// ```
-/// # use informer_runtime::exports as informer_tokio;
+/// # use informer_runtime::adapters::exports as informer_tokio;
 /// use informer_tokio::{Error, handlers::Registration};
 /// use std::time::Duration;
 ///

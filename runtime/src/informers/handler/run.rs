@@ -1,10 +1,10 @@
 //! [`HandlerLoop`]: delivers notifications to one handler, a step at a time. The adapter supplies the thread or task.
 
-use super::{Deliveries, Lent, Next, OnSynced};
-use crate::guard::{self, Quiet};
-use crate::observe::{Observed, Observer, notify_observer};
-use crate::sync::Life;
-use crate::sync::Signal;
+use super::{BorrowedDelivery, Deliveries, Next, OnSynced};
+use crate::base::guard::{self, CatchDropPanic};
+use crate::base::observe::{Observed, Observer, notify_observer};
+use crate::base::sync::Signal;
+use crate::base::sync::WaitGroupGuard;
 use informer_core::listener::Notification;
 
 /// The loop of one handler, without its thread or task.
@@ -63,20 +63,20 @@ impl HandlerLoop for NonBlocking {
 ///
 /// The field order matters: the callbacks are dropped before `deliveries`, whose drop marks the handler as finished.
 pub(crate) struct FunctionLoop<T, F> {
-    function: Quiet<F>,
+    function: CatchDropPanic<F>,
     on_synced: Option<OnSynced>,
     deliveries: Deliveries<T>,
     observer: Option<Observer>,
-    _wait_guard: Life,
+    _wait_guard: WaitGroupGuard,
 }
 
 impl<T, F> FunctionLoop<T, F> {
     pub(crate) fn new(
         deliveries: Deliveries<T>,
-        function: Quiet<F>,
+        function: CatchDropPanic<F>,
         on_synced: Option<OnSynced>,
         observer: Option<Observer>,
-        wait_guard: Life,
+        wait_guard: WaitGroupGuard,
     ) -> Self {
         FunctionLoop { function, on_synced, deliveries, observer, _wait_guard: wait_guard }
     }
@@ -116,8 +116,8 @@ impl<T: Send + Sync, F: FnMut(&Notification<T>) + Send> HandlerLoop for Function
         match self.deliveries.try_next() {
             Next::Empty(seen) => return Step::Empty(seen),
             Next::Closed => return Step::Closed,
-            Next::Delivery(Lent::Notification(_)) => self.deliver_claim(),
-            Next::Delivery(Lent::Synced) => {
+            Next::Delivery(BorrowedDelivery::Notification(_)) => self.deliver_claim(),
+            Next::Delivery(BorrowedDelivery::Synced) => {
                 self.deliveries.synced(self.on_synced.take(), reporter(self.observer.as_ref()));
             }
         }

@@ -2,9 +2,9 @@
 
 use super::registration::Registration;
 use super::shared::HandlerShared;
-use crate::observe::Observed;
-use crate::sync::atomic::Ordering;
-use crate::sync::{Arc, Mutex, Weak};
+use crate::base::observe::Observed;
+use crate::base::sync::atomic::Ordering;
+use crate::base::sync::{Arc, Mutex, Weak};
 
 /// The callback handlers of a factory. It includes removed ones, because a stop also waits for their last call.
 #[derive(Default)]

@@ -3,12 +3,12 @@
 //! Each `detects_*` test plants a bug, and asserts that shuttle finds it as a failed assertion or a deadlock.
 
 use super::channel::NOTHING_BORROWED;
-use super::{Channel, Deliveries, HandlerOptions, Lent, Next, Pushed, Registration};
-use crate::cache::store::SharedStore;
-use crate::handler::CommitInfo;
+use super::{BorrowedDelivery, Channel, Deliveries, HandlerOptions, Next, Pushed, Registration};
+use crate::base::sync::atomic::{AtomicBool, Ordering};
+use crate::base::sync::{Arc, Signal};
+use crate::informers::cache::store::SharedStore;
+use crate::informers::handler::CommitInfo;
 use crate::schedules::{assert_finds_bug, check_sampled};
-use crate::sync::atomic::{AtomicBool, Ordering};
-use crate::sync::{Arc, Signal};
 use informer_core::fifo::InOrderQueue;
 use informer_core::informer::HandlerId;
 use informer_core::listener::{Batch, Cause, Notification, Overflow, Recreated};
@@ -55,8 +55,8 @@ fn feed(channel: &Channel<u32>, batch: &Batch<u32>) -> Pushed {
 }
 
 /// The value of the delivered object, or `None` for the end of the initial state.
-fn number(delivery: &Lent<'_, u32>) -> Option<u32> {
-    if let Lent::Notification(delivered) = delivery { Some(**delivered.object()) } else { None }
+fn number(delivery: &BorrowedDelivery<'_, u32>) -> Option<u32> {
+    if let BorrowedDelivery::Notification(delivered) = delivery { Some(**delivered.object()) } else { None }
 }
 
 /// Waits for the next delivery.
@@ -101,7 +101,9 @@ fn coalescing_during_delivery_neither_loses_nor_repeats_a_change() {
         });
         let mut delivered = BTreeMap::from([("a".to_string(), 0), ("b".to_string(), 0)]);
         while delivered.values().sum::<u32>() < 5 {
-            let Some(Lent::Notification(Notification::Updated { old, new, .. })) = deliveries.next_blocking() else {
+            let Some(BorrowedDelivery::Notification(Notification::Updated { old, new, .. })) =
+                deliveries.next_blocking()
+            else {
                 panic!("expected an update");
             };
             let before = delivered.insert(new.key().as_str().to_string(), **new);
@@ -140,7 +142,7 @@ fn flagged_recreation_stays_one_update_when_recalled_and_coalesced() {
         });
         let mut delivered = BTreeMap::from([("a".to_string(), 0), ("b".to_string(), 0)]);
         while delivered.values().sum::<u32>() < 5 {
-            let Some(Lent::Notification(notification @ Notification::Updated { old, new, .. })) =
+            let Some(BorrowedDelivery::Notification(notification @ Notification::Updated { old, new, .. })) =
                 deliveries.next_blocking()
             else {
                 panic!("expected an update");

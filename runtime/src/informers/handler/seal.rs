@@ -5,8 +5,8 @@
 
 use super::any_channel::AnyChannel;
 use super::barrier::Barrier;
-use crate::guard::drop_each;
-use crate::sync::Arc;
+use crate::base::guard::drop_each;
+use crate::base::sync::Arc;
 use informer_core::store::Store;
 use std::any::Any;
 

@@ -13,10 +13,10 @@
 use super::options::HandlerOptions;
 use super::progress::{HandlerProgress, Marks};
 use super::seal::Seal;
-use crate::observe::HandlerCall;
-use crate::observe::panics::PanicSite;
-use crate::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use crate::sync::{Arc, Mutex, Signal, Weak};
+use crate::base::observe::HandlerCall;
+use crate::base::observe::panics::PanicSite;
+use crate::base::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use crate::base::sync::{Arc, Mutex, Signal, Weak};
 use informer_core::informer::HandlerId;
 
 /// A handler's identity and status flags, which do not depend on the object type.

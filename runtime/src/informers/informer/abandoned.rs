@@ -5,8 +5,8 @@
 //! The two differ only in what follows, so a read panics only after [`GRACE_PERIOD`].
 
 use super::state::InformerState;
-use crate::guard::lock_order::{self, Level};
-use crate::sync::Arc;
+use crate::base::guard::lock_order::{self, Level};
+use crate::base::sync::Arc;
 use std::time::Duration;
 
 /// How long a program may take from the drop to its last read.

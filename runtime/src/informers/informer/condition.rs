@@ -1,12 +1,12 @@
 //! [`ConditionWait`]: waits on a thread or task until a cached object meets a predicate.
 
 use super::{InformerHandle, Inner};
-use crate::cache::key_watch::{KeyState, KeyWatch};
-use crate::error::{Error, Why};
-use crate::guard;
-use crate::guard::lock_order::Level;
-use crate::sync::atomic::Ordering;
-use crate::sync::{Arc, Signal, deadline};
+use crate::base::error::{Error, Why};
+use crate::base::guard;
+use crate::base::guard::lock_order::Level;
+use crate::base::sync::atomic::Ordering;
+use crate::base::sync::{Arc, Signal, deadline};
+use crate::informers::cache::key_watch::{KeyState, KeyWatch};
 use informer_core::{Key, Obj};
 use std::fmt::Write as _;
 use std::mem;
@@ -179,8 +179,8 @@ impl<T, F> Drop for ConditionWait<T, F> {
 #[cfg(all(test, not(shuttle)))]
 mod tests {
     use super::*;
-    use crate::factory::{FactoryCore, FactoryOptions};
-    use crate::informer::manual::FedSpec;
+    use crate::informers::factory::{FactoryCore, FactoryOptions};
+    use crate::informers::informer::manual::FedSpec;
     use informer_core::informer::manual::Change;
     use informer_core::{DynamicObject, Object, Resource, Version};
 

@@ -10,9 +10,9 @@
 use super::namespaces::{NamespaceStatuses, WatchOf};
 use super::state::InformerState;
 use super::status::Status;
-use crate::cache::store::{ExplainMiss, Miss};
-use crate::sync::Arc;
-use crate::sync::atomic::Ordering;
+use crate::base::sync::Arc;
+use crate::base::sync::atomic::Ordering;
+use crate::informers::cache::store::{ExplainMiss, Miss};
 use informer_core::__private::informer::unknown_cause;
 use informer_core::Escaped;
 use informer_core::reflector::Failure;

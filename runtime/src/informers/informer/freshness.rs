@@ -1,7 +1,7 @@
 //! [`Round`]: a point in time that caches can be asked to catch up with.
 
-use crate::sync::atomic::{AtomicBool, AtomicU64, Ordering, StaticU64};
-use crate::sync::{Arc, Mutex, Signal, Weak};
+use crate::base::sync::atomic::{AtomicBool, AtomicU64, Ordering, StaticU64};
+use crate::base::sync::{Arc, Mutex, Signal, Weak};
 
 /// Rounds are ordered across all informers and factories of the process.
 #[derive(Clone, Copy, Debug)]

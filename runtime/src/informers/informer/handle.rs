@@ -1,14 +1,14 @@
 //! [`InformerHandle`]: the informer methods that are the same on every runtime.
 
 use super::state::{Command, Inner};
-use crate::cache::lister::{Index, Lister};
-use crate::cache::own_writes::OwnWrites;
-use crate::clock::Clock;
-use crate::error::Error;
-use crate::guard::lock_order::{self, Held};
-use crate::observe::Observer;
-use crate::sync::Arc;
-use crate::sync::atomic::{AtomicU64, Ordering};
+use crate::base::clock::Clock;
+use crate::base::error::Error;
+use crate::base::guard::lock_order::{self, Held};
+use crate::base::observe::Observer;
+use crate::base::sync::Arc;
+use crate::base::sync::atomic::{AtomicU64, Ordering};
+use crate::informers::cache::lister::{Index, Lister};
+use crate::informers::cache::own_writes::OwnWrites;
 use informer_core::__private::informer::has_label_index;
 use informer_core::reflector::{Failure, Phase};
 use informer_core::store::{IndexDef, IndexError, IndexValue, IndexValues, Store};
@@ -21,7 +21,7 @@ use std::time::Instant;
 /// An adapter's `Informer` dereferences to it, and adds the methods that need a thread or a task.
 ///
 /// ```
-/// # use informer_runtime::exports as informer_tokio;
+/// # use informer_runtime::adapters::exports as informer_tokio;
 /// use informer_tokio::{DynamicObject, InformerHandle};
 ///
 /// fn report(pods: &InformerHandle<DynamicObject>) {
@@ -155,7 +155,7 @@ impl<T: Send + Sync + 'static> InformerHandle<T> {
     }
 
     /// True if the informer has synced, has not stopped, and is not behind. A reconciler checks this before it reads the
-    /// cache of [another cluster](crate::factory::FactoryOptions::member_cluster).
+    /// cache of [another cluster](crate::informers::factory::FactoryOptions::member_cluster).
     ///
     /// A cache is behind if a new leader has started without it, or if it belongs to a member cluster and has not received
     /// a reconcile's write in time. It stays behind until it has caught up with its server. An outage alone does not make

@@ -1,8 +1,8 @@
 //! [`Health`]: whether the caches of a factory are being kept up to date.
 
 use super::status::{NEVER, Status};
-use crate::clock::Clock;
-use crate::sync::atomic::{AtomicU64, Ordering};
+use crate::base::clock::Clock;
+use crate::base::sync::atomic::{AtomicU64, Ordering};
 use informer_core::reflector::{Failure, Phase};
 use informer_core::time::Time;
 use std::fmt;

@@ -6,7 +6,7 @@
 
 use super::driver::WALL_CLOCK_EVERY;
 use super::status::NEVER;
-use crate::sync::atomic::{AtomicU64, Ordering};
+use crate::base::sync::atomic::{AtomicU64, Ordering};
 use informer_core::time::{Duration, Time};
 
 /// How late a busy runtime may run the timer.

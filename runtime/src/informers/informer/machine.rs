@@ -1,7 +1,7 @@
 //! [`Machine`]: the core state machine behind an informer, for one scope or for several namespaces.
 
 use super::namespaces::NamespaceSet;
-use crate::sync::Arc;
+use crate::base::sync::Arc;
 use informer_core::__private::informer::{AnyMachine, NamespacesExt, cluster_wide_with_fallback};
 use informer_core::informer::manual::{Change, Fed};
 use informer_core::informer::{Informer, InformerConfig, Input, MultiNamespace, Notice, Output};

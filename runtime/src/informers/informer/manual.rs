@@ -28,8 +28,8 @@
 //! # use informer_core::informer::manual::Change;
 //! # use informer_core::{Key, Obj, Resource, Uid, Version};
 //! # use informer_runtime::Config;
-//! # use informer_runtime::factory::{FactoryCore, FactoryOptions};
-//! # use informer_runtime::informer::manual::FedSpec;
+//! # use informer_runtime::informers::factory::{FactoryCore, FactoryOptions};
+//! # use informer_runtime::informers::informer::manual::FedSpec;
 //! # let factory = FactoryCore::new(Config::from_url("http://127.0.0.1:1")?, FactoryOptions::default());
 //! let lights = Resource::namespaced("example.com", "v1", "lights", "Light");
 //! let (informer, feeder) = factory.fed(FedSpec::<bool>::of(lights))?;
@@ -55,11 +55,11 @@ mod spec;
 
 pub use spec::FedSpec;
 
-use crate::error::{Error, Refusal};
-use crate::guard;
-use crate::informer::driver::{FeedKind, InformerDriver};
-use crate::informer::{FactoryShared, InformerHandle, Inner};
-use crate::sync::{Arc, deadline};
+use crate::base::error::{Error, Refusal};
+use crate::base::guard;
+use crate::base::sync::{Arc, deadline};
+use crate::informers::informer::driver::{FeedKind, InformerDriver};
+use crate::informers::informer::{FactoryShared, InformerHandle, Inner};
 use driver::{DriverSlot, ManualDrive};
 use informer_core::fifo::COMMIT_EVENTS;
 use informer_core::informer::manual::{Change, Fed};
@@ -68,7 +68,7 @@ use informer_core::{Key, Obj, Version};
 use std::fmt;
 use std::time::Instant;
 
-/// Populates an informer from [`FactoryCore::fed`](crate::factory::FactoryCore::fed). Several threads may call it,
+/// Populates an informer from [`FactoryCore::fed`](crate::informers::factory::FactoryCore::fed). Several threads may call it,
 /// including the informer's own handlers; calls do not interleave. Dropping it leaves the informer running.
 ///
 /// The input is trusted:

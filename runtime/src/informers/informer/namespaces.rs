@@ -3,9 +3,9 @@
 use super::context::FactoryShared;
 use super::freshness::Round;
 use super::status::Status;
-use crate::error::Error;
-use crate::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use crate::sync::{Arc, Mutex, Signal, Weak};
+use crate::base::error::Error;
+use crate::base::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use crate::base::sync::{Arc, Mutex, Signal, Weak};
 use informer_core::informer::NamespaceStatus;
 use informer_core::selector::is_subdomain;
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,7 +1,7 @@
 //! [`Preload`]: starts an informer from the saved state of an earlier run.
 
-use crate::cache::store::SharedStore;
-use crate::handler::{Channel, KeptObjects};
+use crate::informers::cache::store::SharedStore;
+use crate::informers::handler::{Channel, KeptObjects};
 use informer_core::__private::saved::{history, take_earlier};
 use informer_core::Obj;
 use informer_core::store::checkpoint::Saved;

@@ -2,7 +2,7 @@
 
 use super::health::InformerHealth;
 use super::status::Status;
-use crate::clock::Clock;
+use crate::base::clock::Clock;
 use std::time::Instant;
 
 /// The sources of controllers count as handlers.

@@ -1,8 +1,8 @@
 //! [`SharedRollbacks`]: how often the informers of a factory and its shards have found that the server was restored.
 
 use super::wakeups::Wakeups;
-use crate::sync::atomic::{AtomicU64, Ordering};
-use crate::sync::{Arc, Mutex, Weak};
+use crate::base::sync::atomic::{AtomicU64, Ordering};
+use crate::base::sync::{Arc, Mutex, Weak};
 
 /// The shared count of the core's `Rollbacks`. Each driver compares it with its own before it handles an event.
 #[derive(Default)]
@@ -37,7 +37,7 @@ impl SharedRollbacks {
 
 #[cfg(all(test, not(shuttle)))]
 mod tests {
-    use crate::factory::{FactoryCore, FactoryOptions};
+    use crate::informers::factory::{FactoryCore, FactoryOptions};
 
     #[test]
     fn rollback_in_one_shard_wakes_the_manager_and_the_other_shards() {

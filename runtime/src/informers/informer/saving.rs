@@ -2,8 +2,8 @@
 
 use super::handle::InformerHandle;
 use super::state::InformerState;
-use crate::error::Error;
-use crate::observe::Observed;
+use crate::base::error::Error;
+use crate::base::observe::Observed;
 use informer_core::__private::saved::with_earlier;
 use informer_core::Version;
 use informer_core::store::Snapshot;

@@ -3,12 +3,12 @@
 //! Each `detects_*` test plants a bug, and asserts that shuttle finds it as a failed assertion or a deadlock.
 
 use super::{Command, ForAdapters, InformerHandle, InformerSpec};
-use crate::factory::FactoryCore;
-use crate::handler::{Deliveries, HandlerOptions, Lent};
-use crate::informer::driver::{Drive, IoAction, IoEvent};
+use crate::base::sync::Arc;
+use crate::base::sync::atomic::{AtomicBool, Ordering};
+use crate::informers::factory::FactoryCore;
+use crate::informers::handler::{BorrowedDelivery, Deliveries, HandlerOptions};
+use crate::informers::informer::driver::{Drive, IoAction, IoEvent};
 use crate::schedules::{self, assert_finds_bug, check_small_sample};
-use crate::sync::Arc;
-use crate::sync::atomic::{AtomicBool, Ordering};
 use informer_core::listener::Cause;
 use informer_core::reflector::{End, ListStrategy};
 use informer_core::time::{Duration, Time};
@@ -69,8 +69,10 @@ fn handler_added_during_start_and_first_list_gets_every_object() {
             let options = HandlerOptions { resync: Some(Duration::from_secs(1)), ..HandlerOptions::default() };
             let (registration, mut deliveries) = pods.channel(options);
             let mut take = |_| match deliveries.next_blocking() {
-                Some(Lent::Notification(event)) => (event.cause() == Cause::Resync, event.key().to_string()),
-                Some(Lent::Synced) => (false, String::from("synced")),
+                Some(BorrowedDelivery::Notification(event)) => {
+                    (event.cause() == Cause::Resync, event.key().to_string())
+                }
+                Some(BorrowedDelivery::Synced) => (false, String::from("synced")),
                 None => panic!("it was not removed"),
             };
             let first: Vec<_> = (0..4).map(&mut take).collect();
@@ -210,7 +212,7 @@ fn a_command_wakes_a_driver_that_is_about_to_sleep() {
         let handler_factory = Arc::clone(&factory);
         let handler = spawn(move || {
             let (_, mut deliveries) = pods.channel(HandlerOptions::default());
-            assert!(matches!(deliveries.next_blocking(), Some(Lent::Synced)));
+            assert!(matches!(deliveries.next_blocking(), Some(BorrowedDelivery::Synced)));
             handler_flag.store(true, Ordering::Release);
             handler_factory.wake().notify();
         });

@@ -6,12 +6,12 @@ use super::freshness::Freshness;
 use super::heartbeat::Heartbeat;
 use super::probe::Probes;
 use super::wakeups::DriverId;
-use crate::api::current_scope;
-use crate::error::Lagging;
-use crate::handler::HandlerMonitor;
-use crate::observe::tracing::SharedSpan;
-use crate::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
-use crate::sync::{Arc, Lives, Mutex, OnceLock, Signal};
+use crate::base::error::Lagging;
+use crate::base::observe::tracing::SharedSpan;
+use crate::base::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use crate::base::sync::{Arc, Mutex, OnceLock, Signal, WaitGroup};
+use crate::client::api::current_scope;
+use crate::informers::handler::HandlerMonitor;
 use informer_core::informer::HandlerId;
 use informer_core::reflector::{Failure, Health, Phase};
 use informer_core::time::Time;
@@ -70,7 +70,7 @@ pub(crate) struct Status {
     /// The number of waits for a change of the store.
     pub(crate) waiters: AtomicUsize,
     /// The wait group of the driver, requests and handlers.
-    pub(crate) wait_group: Arc<Lives>,
+    pub(crate) wait_group: Arc<WaitGroup>,
     pub(super) handlers: Mutex<HandlerMonitor>,
     pub(crate) span: Arc<SharedSpan>,
     pub(crate) probes: Probes,

@@ -4,8 +4,8 @@
 //! handler. That *timekeeper* is the oldest one that reads from a server or a custom source.
 
 use super::heartbeat::Heartbeat;
-use crate::sync::atomic::{Ordering, StaticU64};
-use crate::sync::{Arc, Mutex, Signal};
+use crate::base::sync::atomic::{Ordering, StaticU64};
+use crate::base::sync::{Arc, Mutex, Signal};
 use informer_core::time::Time;
 use std::collections::BTreeMap;
 use std::task::Waker;

@@ -7,9 +7,9 @@
 //! | Enters the quarantine later, changes there, or leaves it | `on_quarantine`, on the driver |
 
 use super::WorkQueue;
-use crate::handler::{HandlerLoop, HandlerOptions, NonBlocking, OwnQueue, Registration};
-use crate::informer::{ForAdapters, InformerHandle};
-use crate::sync::Arc;
+use crate::base::sync::Arc;
+use crate::informers::handler::{HandlerLoop, HandlerOptions, NonBlocking, OwnQueue, Registration};
+use crate::informers::informer::{ForAdapters, InformerHandle};
 use informer_core::__private::queue::{is_unfinished, remember_dropped_keys};
 use informer_core::Key;
 use informer_core::listener::Notification;

@@ -13,7 +13,7 @@
 //! Tasks are all woken instead, because a woken task may not run for long. Its future may be set aside in a `select!`,
 //! and tokio runs it only after the task that has woken it yields.
 
-use crate::sync::{Arc, Signal};
+use crate::base::sync::{Arc, Signal};
 use informer_core::time::Time;
 use std::collections::BTreeMap;
 

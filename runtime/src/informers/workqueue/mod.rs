@@ -20,8 +20,8 @@ pub use informer_core::queue::Priority;
 pub use rate_limiter::RateLimiter;
 pub use worker::WorkError;
 
-use crate::clock::{Clock, random_seed};
-use crate::sync::{Arc, Mutex, MutexGuard, Signal, deadline};
+use crate::base::clock::{Clock, random_seed};
+use crate::base::sync::{Arc, Mutex, MutexGuard, Signal, deadline};
 use idle::{IdleThreads, NOT_WOKEN, Pending, Waiter};
 use informer_core::__private::queue::queued_at;
 use informer_core::queue::{self, QueueConfig, Ticket};
@@ -42,7 +42,7 @@ use std::time::{Duration, Instant};
 /// and `drain_async`.
 ///
 /// ```
-/// # use informer_runtime::exports as informer_tokio;
+/// # use informer_runtime::adapters::exports as informer_tokio;
 /// use informer_tokio::queues::WorkQueue;
 ///
 /// let queue = WorkQueue::new();
@@ -235,7 +235,7 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
 
     /// Starts to record the queue's metrics.
     #[cfg(feature = "metrics")]
-    pub(crate) fn measure(&self) -> crate::sync::Weak<dyn Measured>
+    pub(crate) fn measure(&self) -> crate::base::sync::Weak<dyn Measured>
     where
         K: Send + 'static,
     {

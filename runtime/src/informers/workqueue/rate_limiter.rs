@@ -12,7 +12,7 @@ type Backoff<K> = Arc<dyn Fn(&K, u32) -> Duration + Send + Sync>;
 /// Unlike client-go's, the default has no token bucket:
 ///
 /// ```
-/// # use informer_runtime::workqueue::{RateLimiter, WorkQueue};
+/// # use informer_runtime::informers::workqueue::{RateLimiter, WorkQueue};
 /// use std::time::Duration;
 ///
 /// // client-go's DefaultControllerRateLimiter.

@@ -1,9 +1,10 @@
 //! Shuttle tests of the work queue. A lost wake-up shows as a deadlock.
 
 use super::{WorkItem, WorkQueue};
+use crate::base::sync::atomic::Ordering::SeqCst;
+use crate::base::sync::atomic::{AtomicBool, AtomicUsize};
+use crate::base::sync::{Arc, thread};
 use crate::schedules::{check_sampled, check_small_sample};
-use crate::sync::atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst};
-use crate::sync::{Arc, thread};
 use std::time::Duration;
 
 #[test]

@@ -1,7 +1,7 @@
 //! The async methods of the work queue. They work on any executor.
 
 use super::{Polled, WorkItem, WorkQueue};
-use crate::sync::{Arc, Signal};
+use crate::base::sync::{Arc, Signal};
 use std::hash::Hash;
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
 use std::thread;
@@ -13,7 +13,7 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
     /// The first wait for a delayed key starts a timer thread, which ends with the queue.
     ///
     /// ```
-    /// # use informer_runtime::exports as informer_tokio;
+    /// # use informer_runtime::adapters::exports as informer_tokio;
     /// use informer_tokio::{Key, queues::WorkQueue};
     ///
     /// async fn work(queue: WorkQueue<Key>) {

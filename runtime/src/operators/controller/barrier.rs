@@ -24,12 +24,12 @@
 use super::running::ControllerCore;
 use super::startup::GATE_PATIENCE;
 use super::unsynced::{SyncLimits, missing_kind_code, skip_after};
-use crate::error::Lagging;
-use crate::factory::FactoryCore;
-use crate::informer::{AnyCache, Round};
-use crate::observe::Observed;
-use crate::sync::atomic::Ordering;
-use crate::sync::{Arc, Weak};
+use crate::base::error::Lagging;
+use crate::base::observe::Observed;
+use crate::base::sync::atomic::Ordering;
+use crate::base::sync::{Arc, Weak};
+use crate::informers::factory::FactoryCore;
+use crate::informers::informer::{AnyCache, Round};
 use informer_core::time::{Duration, Time};
 
 type Caches = Vec<Arc<dyn AnyCache>>;

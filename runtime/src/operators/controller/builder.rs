@@ -6,16 +6,16 @@ use super::rollout::Connect;
 use super::running::ControllerCore;
 use super::source::{self, Predicates};
 use super::workers::RECONCILER_DEADLINE;
-use crate::factory::FactoryCore;
-use crate::guard::Quiet;
-use crate::handler::HandlerLoop;
-use crate::informer::demand::Demand;
-use crate::informer::{AnyCache, InformerHandle, InformerSpec};
-use crate::reconcile::fleet::Fleet;
-use crate::reconcile::read_source::ReadSource;
-use crate::reconcile::run::Membership;
-use crate::sync::Arc;
-use crate::workqueue::RateLimiter;
+use crate::base::guard::CatchDropPanic;
+use crate::base::sync::Arc;
+use crate::informers::factory::FactoryCore;
+use crate::informers::handler::HandlerLoop;
+use crate::informers::informer::demand::Demand;
+use crate::informers::informer::{AnyCache, InformerHandle, InformerSpec};
+use crate::informers::workqueue::RateLimiter;
+use crate::operators::reconcile::fleet::Fleet;
+use crate::operators::reconcile::read_source::ReadSource;
+use crate::operators::reconcile::run::Membership;
 use informer_core::__private::decode::{Misfits, probe};
 use informer_core::__private::reconcile::Policy;
 use informer_core::__private::rollout::{Gating, RolloutRules};
@@ -62,7 +62,7 @@ impl<T: Object> ControllerBuilder<T> {
 
     /// Adds a predicate on the primary objects. All of them must pass.
     pub fn when(mut self, predicate: impl Predicate<T>) -> Self {
-        self.predicates.push(Quiet::new(Box::new(predicate)));
+        self.predicates.push(CatchDropPanic::new(Box::new(predicate)));
         self
     }
 
@@ -80,7 +80,7 @@ impl<T: Object> ControllerBuilder<T> {
 
     /// Like [`owns`](Self::owns), for the changes that pass `predicate`.
     pub fn owns_when<U: Object>(self, informer: &InformerHandle<U>, predicate: impl Predicate<U>) -> Self {
-        self.owned_source(informer, vec![Quiet::new(Box::new(predicate))])
+        self.owned_source(informer, vec![CatchDropPanic::new(Box::new(predicate))])
     }
 
     fn owned_source<U: Object>(mut self, informer: &InformerHandle<U>, predicates: Predicates<U>) -> Self {
@@ -103,7 +103,7 @@ impl<T: Object> ControllerBuilder<T> {
         predicate: impl Predicate<U>,
         mapper: impl Mapper<U>,
     ) -> Self {
-        let predicates: Predicates<U> = vec![Quiet::new(Box::new(predicate))];
+        let predicates: Predicates<U> = vec![CatchDropPanic::new(Box::new(predicate))];
         self.settings
             .add_source(informer, |informer, context| source::secondary(informer, context, predicates, mapper));
         self
@@ -311,7 +311,8 @@ impl<T: Object> ControllerBuilder<T> {
         self.settings.policy = Some(policy);
         #[cfg(feature = "metrics")]
         {
-            self.settings.parent_health = Some(crate::reconcile::parent_health::ParentHealth::new(self.only.clone()));
+            self.settings.parent_health =
+                Some(crate::operators::reconcile::parent_health::ParentHealth::new(self.only.clone()));
         }
         self.primary.0.parent_probe.get_or_init(|| probe::<T>);
         self

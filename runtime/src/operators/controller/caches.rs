@@ -1,9 +1,9 @@
 //! [`SourceCaches`]: the state of a controller's caches, as the core's admission machine reads it.
 
 use super::own_writes::ExpectedWrite;
-use crate::informer::namespaces::{NamespaceGuard, NamespaceSet};
-use crate::informer::{AnyCache, ChangeListener};
-use crate::sync::{Arc, Signal};
+use crate::base::sync::{Arc, Signal};
+use crate::informers::informer::namespaces::{NamespaceGuard, NamespaceSet};
+use crate::informers::informer::{AnyCache, ChangeListener};
 use informer_core::__private::controller::{Admission, Caches, HoldReason};
 use informer_core::Key;
 use std::cell::RefCell;

@@ -1,16 +1,16 @@
-//! The calls of a reconciler about its children and status. They are thin generic shells around [`crate::reconcile`].
+//! The calls of a reconciler about its children and status. They are thin generic shells around [`crate::operators::reconcile`].
 //!
 //! A call that sends requests opens a [`Session`] for the parent, and returns a future that drives one procedure of the
 //! core. The `report` calls send nothing: they edit the run's [`StatusReport`], which the library writes at the end.
 
 use super::context::Context;
 use super::scope::ReconcileScope;
-use crate::api::RequestScope;
-use crate::error::Error;
-use crate::observe::ChildChange;
-use crate::reconcile::session::Session;
-use crate::reconcile::{AppliedChild, Pending, SendRequest};
-use crate::sync::Arc;
+use crate::base::error::Error;
+use crate::base::observe::ChildChange;
+use crate::base::sync::Arc;
+use crate::client::api::RequestScope;
+use crate::operators::reconcile::session::Session;
+use crate::operators::reconcile::{AppliedChild, Pending, SendRequest};
 use informer_core::__private::decode::{Misfits, decode_parent, decode_status_fields};
 use informer_core::__private::number::parse_value;
 use informer_core::__private::readiness::{READINESS_FIELDS, RECONCILE_FAILED};
@@ -287,7 +287,7 @@ impl<T: Object> Context<T> {
     /// written, so a field stays until it is set to `None`. To write at once, call `set_status(&parent, (), [])` afterwards.
     ///
     /// ```
-    /// # use informer_runtime::exports as informer_tokio;
+    /// # use informer_runtime::adapters::exports as informer_tokio;
     /// use informer_tokio::{Condition, Context, Error, Obj, Object};
     ///
     /// #[derive(Default, serde::Deserialize, serde::Serialize)]

@@ -2,10 +2,10 @@
 
 use super::running::ControllerCore;
 use super::scope::ReconcileScope;
-use crate::api::adapter::ClientSettings;
-use crate::cache::lister::Lister;
-use crate::factory::AnyClient;
-use crate::sync::{Arc, Lives};
+use crate::base::sync::{Arc, WaitGroup};
+use crate::client::api::adapter::ClientSettings;
+use crate::informers::cache::lister::Lister;
+use crate::informers::factory::AnyClient;
 use informer_core::object::Meta;
 use informer_core::store::Lookup;
 use informer_core::{Key, Obj, Object};
@@ -26,8 +26,8 @@ use std::time::Instant;
 /// # use informer_core::controller::{Outcome, ReconcileError};
 /// # use informer_core::time::Duration;
 /// # use informer_core::{Key, Obj, Uid, Version};
-/// # use informer_runtime::controller::Context;
-/// # use informer_runtime::cache::lister::Lister;
+/// # use informer_runtime::operators::controller::Context;
+/// # use informer_runtime::informers::cache::lister::Lister;
 /// struct Widget {
 ///     size: u32,
 /// }
@@ -182,7 +182,7 @@ pub fn context_events<T, R: Any + Clone + Send + Sync>(cx: &Context<T>, create: 
 /// Implements `ContextExt::controller`: returns the controller, the wait group of its workers, and the adapter's factory.
 pub fn context_controller<T, F: Any + Send + Sync>(
     cx: &Context<T>,
-) -> Option<(Arc<ControllerCore>, Arc<Lives>, Arc<F>)> {
+) -> Option<(Arc<ControllerCore>, Arc<WaitGroup>, Arc<F>)> {
     let core = cx.scope.as_ref()?.controller.upgrade()?;
     let (factory, wait_group) = core.adapter.get()?.clone();
     Some((core, wait_group, factory.upgrade()?.downcast().ok()?))

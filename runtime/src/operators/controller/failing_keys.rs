@@ -1,6 +1,6 @@
 //! The keys that a factory's controllers cannot reconcile, for the explorer of `informer-testkit`.
 
-use crate::factory::FactoryCore;
+use crate::informers::factory::FactoryCore;
 use informer_core::__private::controller::HoldReason;
 use informer_core::Key;
 

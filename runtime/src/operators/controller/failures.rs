@@ -1,7 +1,7 @@
 //! The last error of each failing key, for the status page and the metrics.
 
 use super::trigger::Trigger;
-use crate::workqueue::WorkError;
+use crate::informers::workqueue::WorkError;
 use informer_core::Key;
 use informer_core::controller::{Finished, ReconcileError, Verdict};
 use informer_core::time::Time;

@@ -11,14 +11,14 @@
 //! | No stamp | Exists | Sends a GET: the copy may be of a new object that the watch has not shown yet |
 
 use super::scope::{ReconcileScope, record_failure};
-use crate::api::adapter::Verbs;
-use crate::controller::Context;
-use crate::error::Error;
-use crate::reconcile::read_source::{Fetched, FetchedCopy, Json, ReadSource, Stamp};
-use crate::reconcile::response::{Header, decode};
-use crate::reconcile::{Pending, SendRequest};
-use crate::sync::Arc;
-use crate::sync::atomic::Ordering;
+use crate::base::error::Error;
+use crate::base::sync::Arc;
+use crate::base::sync::atomic::Ordering;
+use crate::client::api::adapter::Verbs;
+use crate::operators::controller::Context;
+use crate::operators::reconcile::read_source::{Fetched, FetchedCopy, Json, ReadSource, Stamp};
+use crate::operators::reconcile::response::{Header, decode};
+use crate::operators::reconcile::{Pending, SendRequest};
 use informer_core::__private::controller::Query;
 use informer_core::__private::decode::decode_json;
 use informer_core::{DynamicObject, Key, Obj, Object, Resource, Version};
@@ -32,7 +32,7 @@ enum Lookup {
 
 /// Implements `ContextExt::fetch`.
 pub fn fetch<T, K: Object>(cx: &Context<T>, key: &Key, client: Arc<dyn SendRequest>) -> Pending<'static, Option<K>> {
-    crate::api::projection::remember(K::PROJECTION);
+    crate::client::api::projection::remember(K::PROJECTION);
     let resource = K::resource();
     let key = if resource.namespaced { key.clone() } else { Key::new("", key.name()) };
     let json = get_on_miss(look_up(cx, &resource, &key), resource, key.clone(), client);

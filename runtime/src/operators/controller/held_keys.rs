@@ -3,9 +3,9 @@
 use super::held_log::{INTERVAL, Summary};
 use super::own_writes::LaggingCache;
 use super::running::ControllerCore;
-use crate::informer::AnyCache;
-use crate::observe::tracing::log_warning;
-use crate::observe::{Observed, notify_observer_without_warning};
+use crate::base::observe::tracing::log_warning;
+use crate::base::observe::{Observed, notify_observer_without_warning};
+use crate::informers::informer::AnyCache;
 use informer_core::Key;
 
 impl ControllerCore {

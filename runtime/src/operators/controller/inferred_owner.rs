@@ -2,8 +2,8 @@
 //!
 //! Owner references are matched by kind, so the kind has to be inferred first.
 
-use crate::informer::AnyCache;
-use crate::sync::Arc;
+use crate::base::sync::Arc;
+use crate::informers::informer::AnyCache;
 use informer_core::controller::{Keys, Mapper, OwnerOf, controller_of};
 use informer_core::listener::Notification;
 use informer_core::object::Meta;

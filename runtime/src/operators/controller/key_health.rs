@@ -1,7 +1,7 @@
 //! [`KeyHealth`]: what is wrong with the objects that a controller manages, for metrics.
 
 use super::running::ControllerCore;
-use crate::sync::atomic::Ordering;
+use crate::base::sync::atomic::Ordering;
 use informer_core::__private::reconcile::UnhealthyGroup;
 use informer_core::time::Duration;
 

@@ -1,7 +1,7 @@
 //! Warns about an async reconciler that keeps its thread. With many threads that goes unnoticed, and with one it costs the Lease.
 
 use super::running::ControllerCore;
-use crate::observe::tracing::log_warning;
+use crate::base::observe::tracing::log_warning;
 use informer_core::Key;
 use informer_core::time::{Duration, Time};
 

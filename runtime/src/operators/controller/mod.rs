@@ -48,8 +48,8 @@ mod unsynced;
 mod watchdog;
 mod workers;
 
-pub use crate::observe::Awaited;
-pub use crate::reconcile::AppliedChild;
+pub use crate::base::observe::Awaited;
+pub use crate::operators::reconcile::AppliedChild;
 pub use added::SourceHandle;
 pub(crate) use barrier::Barrier;
 #[doc(hidden)]

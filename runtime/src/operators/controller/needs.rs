@@ -2,10 +2,10 @@
 
 use super::running::ControllerCore;
 use super::unsynced::missing_kind_code;
-use crate::factory::FactoryCore;
-use crate::informer::AnyCache;
-use crate::reconcile::state::OperatorState;
-use crate::sync::Arc;
+use crate::base::sync::Arc;
+use crate::informers::factory::FactoryCore;
+use crate::informers::informer::AnyCache;
+use crate::operators::reconcile::state::OperatorState;
 use informer_core::__private::needs::{ControllerUse, KindUse, Needs, StatusUse, Usage};
 use informer_core::__private::reconcile::PODS;
 use informer_core::operator::Need;
@@ -52,7 +52,7 @@ impl ControllerCore {
     /// Adds what its parents show about the permissions.
     pub(crate) fn add_usage(&self, usage: &mut Usage) {
         if let Some(state) = self.shared.operator.upgrade() {
-            crate::reconcile::usage::add_usage(&state, usage);
+            crate::operators::reconcile::usage::add_usage(&state, usage);
         }
     }
 

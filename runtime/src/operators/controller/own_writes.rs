@@ -9,11 +9,11 @@
 //! The key also stops waiting if the write cannot arrive. The core's `Admission` decides when to ask a cache to catch
 //! up.
 
-use crate::api::{WriteOutcome, WriteTarget, Written};
-use crate::error::Lagging;
-use crate::informer::{AnyCache, ChangeListener, Ending, Round};
-use crate::sync::atomic::Ordering;
-use crate::sync::{Arc, Weak};
+use crate::base::error::Lagging;
+use crate::base::sync::atomic::Ordering;
+use crate::base::sync::{Arc, Weak};
+use crate::client::api::{WriteOutcome, WriteTarget, Written};
+use crate::informers::informer::{AnyCache, ChangeListener, Ending, Round};
 use informer_core::__private::controller::ExpectedEvent;
 use informer_core::selector::{FieldSelector, LabelSelector};
 use informer_core::{Key, Uid, Version};

@@ -1,15 +1,15 @@
 //! Tracked reads: a key is reconciled again when the result of one of its reads changes.
 
-use crate::cache::lister::{Index, Lister};
-use crate::cache::store::SharedStore;
-use crate::controller::Context;
-use crate::controller::scope::record_failure;
-use crate::controller::source::{self, Attached};
-use crate::controller::source_context::{SourceContext, no_indexes};
-use crate::error::Error;
-use crate::informer::{ForAdapters, InformerHandle};
-use crate::reconcile::read_source::ReadSource;
-use crate::sync::Arc;
+use crate::base::error::Error;
+use crate::base::sync::Arc;
+use crate::informers::cache::lister::{Index, Lister};
+use crate::informers::cache::store::SharedStore;
+use crate::informers::informer::{ForAdapters, InformerHandle};
+use crate::operators::controller::Context;
+use crate::operators::controller::scope::record_failure;
+use crate::operators::controller::source::{self, Attached};
+use crate::operators::controller::source_context::{SourceContext, no_indexes};
+use crate::operators::reconcile::read_source::ReadSource;
 use informer_core::__private::controller::{Query, index_values};
 use informer_core::listener::{Cause, Notification};
 use informer_core::lister::Objects;

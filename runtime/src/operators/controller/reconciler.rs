@@ -14,14 +14,14 @@ use super::builder::ControllerBuilder;
 use super::context::Context;
 use super::running::ControllerCore;
 use super::scope::ReconcileScope;
-use crate::api::adapter::Verbs;
-use crate::error::Error;
-use crate::guard;
-use crate::reconcile::SendRequest;
-use crate::reconcile::run::{ActiveRun, AnyParent, Membership};
-use crate::reconcile::session::Session;
-use crate::reconcile::state::OperatorState;
-use crate::sync::Arc;
+use crate::base::error::Error;
+use crate::base::guard;
+use crate::base::sync::Arc;
+use crate::client::api::adapter::Verbs;
+use crate::operators::reconcile::SendRequest;
+use crate::operators::reconcile::run::{ActiveRun, AnyParent, Membership};
+use crate::operators::reconcile::session::Session;
+use crate::operators::reconcile::state::OperatorState;
 use informer_core::__private::decode::{Misfits, Variants, approximate_parent, check_parent, decode_parent};
 use informer_core::__private::reconcile::{
     Begin, Begun, Cached, Conclude, FollowUp, Function, WarnOfMisfit, WriteReport, dynamic, has_foreign_ready,

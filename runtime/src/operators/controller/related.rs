@@ -3,11 +3,11 @@
 //! Kinds that are declared by their type alone cache types of this crate, so an informer's code is compiled once here, and not
 //! for each of the user's types.
 
-use crate::error::Error;
-use crate::factory::FactoryCore;
-use crate::informer::namespaces::{NamespaceSet, SetKind};
-use crate::informer::{AnyCache, InformerHandle, InformerSpec};
-use crate::sync::Arc;
+use crate::base::error::Error;
+use crate::base::sync::Arc;
+use crate::informers::factory::FactoryCore;
+use crate::informers::informer::namespaces::{NamespaceSet, SetKind};
+use crate::informers::informer::{AnyCache, InformerHandle, InformerSpec};
 use std::collections::BTreeSet;
 
 /// Where a controller's related objects are.

@@ -3,9 +3,9 @@
 //! The caches list at different times. In between, a reconcile would compare a restored parent with children that no longer
 //! exist, and could for example complete its rollout.
 
-use crate::informer::rollbacks::SharedRollbacks;
-use crate::informer::{AnyCache, ChangeListener, Status};
-use crate::sync::Arc;
+use crate::base::sync::Arc;
+use crate::informers::informer::rollbacks::SharedRollbacks;
+use crate::informers::informer::{AnyCache, ChangeListener, Status};
 use informer_core::time::{Duration, Time};
 
 /// How long a controller waits for informers that are not its sources. It may never read them, so one that cannot list must
@@ -69,8 +69,8 @@ impl Relists {
 #[cfg(all(test, not(shuttle)))]
 mod tests {
     use super::*;
-    use crate::sync::Signal;
-    use crate::sync::atomic::Ordering;
+    use crate::base::sync::Signal;
+    use crate::base::sync::atomic::Ordering;
 
     #[test]
     fn wait_for_other_informers_ends_after_30s_and_omits_those_that_do_not_list() {

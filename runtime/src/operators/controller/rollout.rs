@@ -14,13 +14,13 @@ use super::context::Context;
 use super::reconciler::Concluding;
 use super::scope::ReconcileScope;
 use super::trigger::Trigger;
-use crate::cache::lister::Lister;
-use crate::clock::system_wall_clock;
-use crate::controller::ControllerCore;
-use crate::reconcile::SendRequest;
-use crate::reconcile::fleet::Fleet;
-use crate::reconcile::session::Session;
-use crate::sync::Arc;
+use crate::base::clock::system_wall_clock;
+use crate::base::sync::Arc;
+use crate::informers::cache::lister::Lister;
+use crate::operators::controller::ControllerCore;
+use crate::operators::reconcile::SendRequest;
+use crate::operators::reconcile::fleet::Fleet;
+use crate::operators::reconcile::session::Session;
 use informer_core::__private::reconcile::{AskRollout, FleetCache, ManualEnd};
 use informer_core::__private::rollout::{ROLLOUT_ANNOTATION, RolloutEnding};
 use informer_core::controller::Verdict;
@@ -134,7 +134,7 @@ impl ControllerCore {
         let session = Session::new(scope.state(), &scope.run, &*parent, connect(&cx));
         let verdict = verdict.clone();
         let write = async move { session?.drive(|machine| AskRollout::end(machine, RolloutEnding::Paused)).await };
-        let guarded_write = crate::guard::guarded(write);
+        let guarded_write = crate::base::guard::guarded(write);
         Some(Box::pin(async move {
             match guarded_write.await {
                 Ok(Ok(_)) => verdict,

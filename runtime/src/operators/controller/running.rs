@@ -18,21 +18,21 @@ use super::shared::ControllerShared;
 use super::startup::{EndedSource, SourceCheck, SourceMonitor};
 use super::state::{ControllerState, Report, RunEnd, WorkerStep};
 use super::trigger::Trigger;
-use crate::api::plan_log::PlanLog;
-use crate::clock::Clock;
-use crate::factory::Stoppable;
-use crate::factory::halted::{Expectation, HaltedControllers};
-use crate::factory::registry::InformerRegistry;
-use crate::guard::{self, Quiet, drop_catching_panic};
-use crate::handler::Registration;
-use crate::informer::AnyCache;
-use crate::observe::panics::{PanicLog, PanicSite};
-use crate::observe::{Observed, Observer, notify_observer, notify_observer_without_warning};
-use crate::reconcile::host::Host;
-use crate::reconcile::state::OperatorState;
-use crate::sync::atomic::{AtomicBool, Ordering};
-use crate::sync::{Arc, Lives, Mutex, OnceLock, Signal, Weak};
-use crate::workqueue::RateLimiter;
+use crate::base::clock::Clock;
+use crate::base::guard::{self, CatchDropPanic, drop_catching_panic};
+use crate::base::observe::panics::{PanicLog, PanicSite};
+use crate::base::observe::{Observed, Observer, notify_observer, notify_observer_without_warning};
+use crate::base::sync::atomic::{AtomicBool, Ordering};
+use crate::base::sync::{Arc, Mutex, OnceLock, Signal, WaitGroup, Weak};
+use crate::client::api::plan_log::PlanLog;
+use crate::informers::factory::Stoppable;
+use crate::informers::factory::halted::{Expectation, HaltedControllers};
+use crate::informers::factory::registry::InformerRegistry;
+use crate::informers::handler::Registration;
+use crate::informers::informer::AnyCache;
+use crate::informers::workqueue::RateLimiter;
+use crate::operators::reconcile::host::Host;
+use crate::operators::reconcile::state::OperatorState;
 use informer_core::__private::controller::{
     Backoff, Conditions, HoldReason, ParentUpdate, StatusChange, StatusLoop, cancel_delay, enqueue_after,
     follow_up_after, next_timer,
@@ -89,8 +89,8 @@ pub struct ControllerCore {
     pub(super) panics: Arc<PanicLog>,
     pub(super) selection: Selection,
     /// The adapter's factory and the wait group of the workers, from which a context makes a `RunningController`.
-    pub(super) adapter: OnceLock<(Weak<dyn Any + Send + Sync>, Arc<Lives>)>,
-    pub(super) limiter: Quiet<RateLimiter<Key>>,
+    pub(super) adapter: OnceLock<(Weak<dyn Any + Send + Sync>, Arc<WaitGroup>)>,
+    pub(super) limiter: CatchDropPanic<RateLimiter<Key>>,
     pub(super) shared: Arc<ControllerShared>,
 
     // Its start and stop.
@@ -106,7 +106,7 @@ pub struct ControllerCore {
     /// The registry of the controller's factory.
     pub(super) registry: Weak<InformerRegistry>,
     /// The wait group for which a stop of the factory waits.
-    pub(super) lives: Arc<Lives>,
+    pub(super) wait_group: Arc<WaitGroup>,
     /// Wakes the watchdog when the controller stops.
     pub(super) watchdog: Signal,
 
@@ -189,7 +189,7 @@ impl ControllerCore {
     }
 
     /// Makes `ContextExt::controller` work. Call it before the workers start.
-    pub fn set_adapter<F: Any + Send + Sync>(&self, factory: &Arc<F>, workers: &Arc<Lives>) {
+    pub fn set_adapter<F: Any + Send + Sync>(&self, factory: &Arc<F>, workers: &Arc<WaitGroup>) {
         _ = self.adapter.set((Arc::<F>::downgrade(factory), Arc::clone(workers)));
     }
 
@@ -349,7 +349,7 @@ impl ControllerCore {
     /// `None` once the factory has started, the wait was reported, or the controller has stopped.
     pub fn before_start(&self) -> Option<(u64, Instant)> {
         // A stop waits for the observer call below, but not for the caller's sleep between checks.
-        let _life = self.lives.enter();
+        let _wait_guard = self.wait_group.enter();
         let seen = self.signal.generation();
         let again = self.check_sources(self.clock.now(), SourceMonitor::check_before_start)?;
         Some((seen, self.clock.at(again)?))

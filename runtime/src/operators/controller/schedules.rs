@@ -4,13 +4,13 @@
 //! Each `detects_*` test plants a bug, and asserts that shuttle finds it as a failed assertion or a deadlock.
 
 use super::{ControllerBuilder, ControllerCore, Work};
-use crate::factory::FactoryCore;
-use crate::handler::HandlerLoop;
-use crate::informer::InformerHandle;
-use crate::informer::manual::{FedSpec, Feeder};
+use crate::base::sync::Arc;
+use crate::base::sync::atomic::{AtomicBool, Ordering};
+use crate::informers::factory::FactoryCore;
+use crate::informers::handler::HandlerLoop;
+use crate::informers::informer::InformerHandle;
+use crate::informers::informer::manual::{FedSpec, Feeder};
 use crate::schedules::{assert_finds_bug, check_small_sample, factory};
-use crate::sync::Arc;
-use crate::sync::atomic::{AtomicBool, Ordering};
 use informer_core::controller::Verdict;
 use informer_core::informer::manual::Change;
 use informer_core::{DynamicObject, Key, Obj, Object, Resource, Version};

@@ -1,9 +1,9 @@
 //! [`ControllerShared`]: what a controller shares with its reconciles.
 
-use crate::factory::{AnyClient, RunCondition};
-use crate::reconcile::state::OperatorState;
-use crate::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use crate::sync::{Arc, OnceLock, Signal, Weak};
+use crate::base::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use crate::base::sync::{Arc, OnceLock, Signal, Weak};
+use crate::informers::factory::{AnyClient, RunCondition};
+use crate::operators::reconcile::state::OperatorState;
 use informer_core::Resource;
 
 /// What all reconciles of a controller share. A context can keep it after the controller has ended.

@@ -19,11 +19,11 @@
 use super::inferred_owner::InferredOwner;
 use super::running::Selection;
 use super::source_context::{SourceContext, SourceRole};
-use crate::guard::{self, Quiet};
-use crate::handler::{HandlerLoop, HandlerOptions, NonBlocking, Registration};
-use crate::informer::{AnyCache, ForAdapters, InformerHandle};
-use crate::observe::panics::PanicSite;
-use crate::sync::{Arc, Mutex};
+use crate::base::guard::{self, CatchDropPanic};
+use crate::base::observe::panics::PanicSite;
+use crate::base::sync::{Arc, Mutex};
+use crate::informers::handler::{HandlerLoop, HandlerOptions, NonBlocking, Registration};
+use crate::informers::informer::{AnyCache, ForAdapters, InformerHandle};
 use informer_core::__private::controller::Dependencies;
 use informer_core::controller::{Keys, Mapper, Predicate, Vote, controller_of, itself, owners_of};
 use informer_core::listener::{Cause, Notification};
@@ -32,7 +32,7 @@ use informer_core::store::QuarantineChange;
 use informer_core::{LossyObjectMeta, Object};
 
 /// All must pass.
-pub(super) type Predicates<T> = Vec<Quiet<Box<dyn Predicate<T>>>>;
+pub(super) type Predicates<T> = Vec<CatchDropPanic<Box<dyn Predicate<T>>>>;
 
 /// The handler of a source, and the loop that the adapter has to run for it.
 pub(super) type Attached = (Registration, Box<dyn HandlerLoop>);
@@ -206,7 +206,7 @@ pub(super) fn options<T: Object>(informer: &InformerHandle<T>, context: &SourceC
 pub(super) fn on_quarantine(
     context: &SourceContext,
     changed: impl Fn(&SourceContext, &QuarantineChange) + Send + Sync + 'static,
-) -> Option<crate::handler::OnQuarantine> {
+) -> Option<crate::informers::handler::OnQuarantine> {
     let context = context.clone();
     Some(Arc::new(move |change| changed(&context, change)))
 }
@@ -220,7 +220,7 @@ fn attach<T: Object>(
     mapper: impl Mapper<T>,
     may_block: bool,
 ) -> Attached {
-    let mapper = Quiet::new(mapper);
+    let mapper = CatchDropPanic::new(mapper);
     let resource = informer.resource().clone();
     let (registration, handler) = informer.handler(options, move |event: &Notification<T>| {
         // The library acts on every event, even one that a predicate drops.

@@ -3,11 +3,11 @@
 use super::running::ControllerCore;
 use super::scope::is_same_collection;
 use super::trigger::Trigger;
-use crate::handler::OwnQueue;
-use crate::informer::AnyCache;
-use crate::observe::Observed;
-use crate::reconcile::state::OperatorState;
-use crate::sync::{Arc, Mutex};
+use crate::base::observe::Observed;
+use crate::base::sync::{Arc, Mutex};
+use crate::informers::handler::OwnQueue;
+use crate::informers::informer::AnyCache;
+use crate::operators::reconcile::state::OperatorState;
 use informer_core::__private::controller::{Dependencies, ParentUpdate};
 use informer_core::__private::queue::is_unfinished;
 use informer_core::controller::Keys;
@@ -163,7 +163,6 @@ impl SourceContext {
         let own = state.rules.policy.finalizers().find(|own| finalizers.contains(&own.as_str()));
         if has_filter && let Some(finalizer) = own {
             tracing::warn!(
-                target: "informer_runtime::controller::source",
                 "controller {}: {} has left the informer's filter with the finalizer {finalizer}, and cannot be deleted \
                  until it passes the filter again; to let parents opt out, use Controller::only",
                 self.core.name,

@@ -7,12 +7,12 @@
 //! either ── a source has ended ──► ended
 //! ```
 
-use crate::factory::Lease;
-use crate::handler::Registration;
-use crate::informer::{AnyCache, Ending, InformerHandle, Status};
-use crate::observe::Awaited;
-use crate::sync::atomic::Ordering;
-use crate::sync::{Arc, Weak};
+use crate::base::observe::Awaited;
+use crate::base::sync::atomic::Ordering;
+use crate::base::sync::{Arc, Weak};
+use crate::informers::factory::Lease;
+use crate::informers::handler::Registration;
+use crate::informers::informer::{AnyCache, Ending, InformerHandle, Status};
 use informer_core::time::{Duration, Time};
 use std::collections::BTreeMap;
 
@@ -203,9 +203,9 @@ impl SourceMonitor {
 #[cfg(all(test, not(shuttle)))]
 mod tests {
     use super::*;
-    use crate::factory::{FactoryCore, FactoryOptions};
-    use crate::handler::HandlerOptions;
-    use crate::informer::{ForAdapters, InformerSpec};
+    use crate::informers::factory::{FactoryCore, FactoryOptions};
+    use crate::informers::handler::HandlerOptions;
+    use crate::informers::informer::{ForAdapters, InformerSpec};
     use informer_core::{DynamicObject, Resource};
 
     #[test]

@@ -21,11 +21,11 @@ use super::own_writes::{ExpectedWrite, LaggingCache};
 use super::relists::Relists;
 use super::trigger::Trigger;
 use super::unreadable::Unreadable;
-use crate::informer::AnyCache;
-use crate::informer::namespaces::NamespaceGuard;
-use crate::reconcile::state::OperatorState;
-use crate::sync::Arc;
-use crate::workqueue::stats::Durations;
+use crate::base::sync::Arc;
+use crate::informers::informer::AnyCache;
+use crate::informers::informer::namespaces::NamespaceGuard;
+use crate::informers::workqueue::stats::Durations;
+use crate::operators::reconcile::state::OperatorState;
 use informer_core::__private::controller::{
     Admission, Capacity, Concurrency, Conditions, EarlyRuns, Echoes, HoldReason, KeyEvent, StatusLoop, forget_key,
     next_timer, pending_follow_ups, retain_queued,

@@ -2,9 +2,9 @@
 
 use super::running::ControllerCore;
 use super::trigger::Trigger;
-use crate::error::Lagging;
-use crate::factory::{Dependents, FactoryCore};
-use crate::sync::Arc;
+use crate::base::error::Lagging;
+use crate::base::sync::Arc;
+use crate::informers::factory::{Dependents, FactoryCore};
 use informer_core::__private::controller::HoldReason;
 use informer_core::Key;
 use informer_core::controller::Counts;
@@ -88,11 +88,11 @@ impl ControllerCore {
 
     /// The numbers of the controller's queue.
     #[cfg(feature = "metrics")]
-    pub(crate) fn queue_stats(&self) -> crate::workqueue::stats::QueueStats {
+    pub(crate) fn queue_stats(&self) -> crate::informers::workqueue::stats::QueueStats {
         let state = self.state.lock();
         let now = self.clock.now();
         let counts = state.dispatcher.counts();
-        crate::workqueue::stats::QueueStats {
+        crate::informers::workqueue::stats::QueueStats {
             depth: state.dispatcher.queue().len(),
             adds: state.dispatcher.queue().adds(),
             retries: counts.failures + counts.panics + counts.unanswered + counts.cut_short + counts.requeued,
@@ -110,7 +110,7 @@ impl ControllerCore {
 
     /// What the status page shows about one key.
     #[cfg(feature = "http-server")]
-    pub(crate) fn key_details(&self, key: &Key) -> crate::reconcile::details::KeyDetails {
+    pub(crate) fn key_details(&self, key: &Key) -> crate::operators::reconcile::details::KeyDetails {
         let state = self.shared.operator.upgrade();
         let trigger_name = |number| self.trigger_name(Trigger::from_number(number));
         state.map(|state| state.key_details(key, self.clock.now(), trigger_name)).unwrap_or_default()

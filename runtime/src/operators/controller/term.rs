@@ -1,9 +1,9 @@
 //! Cancels the reconciles of a lost Lease, and keeps the controllers' queues and caches for the next term.
 
 use super::trigger::Trigger;
-use crate::factory::FactoryCore;
-use crate::sync::Arc;
-use crate::sync::atomic::Ordering;
+use crate::base::sync::Arc;
+use crate::base::sync::atomic::Ordering;
+use crate::informers::factory::FactoryCore;
 use informer_core::Key;
 
 /// A reconcile that has not returned.

@@ -24,15 +24,10 @@ impl ControllerCore {
         !self.is_idle() || self.state.lock().delayed() > 0
     }
 
-    /// Ends the delays of the keys that wait for a retry or requeue.
+    /// Ends the delays of the keys that wait for a retry or requeue, apart from those that are due after `horizon`.
     ///
     /// `caches_current_after` is a result of [`reconciles_if_idle`](Self::reconciles_if_idle), after which the caches
     /// were current. If no reconcile has started since, the keys that wait for their writes are released too.
-    pub fn run_postponed_keys(&self, caches_current_after: Option<u64>) {
-        self.run_keys_due_within(None, caches_current_after);
-    }
-
-    /// Like [`run_postponed_keys`](Self::run_postponed_keys), but keys that are due after `horizon` keep waiting.
     pub fn run_keys_due_within(&self, horizon: Option<Duration>, caches_current_after: Option<u64>) {
         if let Some(operator) = self.shared.operator.upgrade() {
             operator.skip_delays();

@@ -1,10 +1,10 @@
-//! Fills a factory's [trace](crate::observe::trace) of reconciles, and reads it for `informer-testkit`.
+//! Fills a factory's [trace](crate::base::observe::trace) of reconciles, and reads it for `informer-testkit`.
 
 use super::running::ControllerCore;
 use super::scope::ReconcileScope;
-use crate::factory::FactoryCore;
-use crate::observe::trace::{CacheLookup, Reconciled, StatedChild};
-use crate::sync::Arc;
+use crate::base::observe::trace::{CacheLookup, Reconciled, StatedChild};
+use crate::base::sync::Arc;
+use crate::informers::factory::FactoryCore;
 use informer_core::controller::Verdict;
 
 /// How a controller learns of the changes of a resource.

@@ -3,8 +3,8 @@
 //! A cache that catches up and finds no change delivers no event. Without this, a cluster that returns would not get what
 //! was changed during its outage.
 
-use crate::informer::{ChangeListener, Status};
-use crate::sync::Arc;
+use crate::base::sync::Arc;
+use crate::informers::informer::{ChangeListener, Status};
 use informer_core::Key;
 use std::collections::BTreeSet;
 

@@ -1,11 +1,11 @@
 //! What a manager does about informers whose first list keeps failing.
 
 use super::startup::GATE_PATIENCE;
-use crate::factory::FactoryCore;
-use crate::informer::{AnyCache, Round};
-use crate::observe::{Awaited, Observed};
-use crate::sync::Arc;
-use crate::sync::atomic::Ordering;
+use crate::base::observe::{Awaited, Observed};
+use crate::base::sync::Arc;
+use crate::base::sync::atomic::Ordering;
+use crate::informers::factory::FactoryCore;
+use crate::informers::informer::{AnyCache, Round};
 use informer_core::reflector::Phase;
 use informer_core::time::Duration;
 

@@ -2,9 +2,9 @@
 
 use super::running::ControllerCore;
 use super::state::SLOW_RECONCILE;
-use crate::observe::Observed;
-use crate::observe::tracing::slow_server;
-use crate::sync::{Signal, deadline};
+use crate::base::observe::Observed;
+use crate::base::observe::tracing::slow_server;
+use crate::base::sync::{Signal, deadline};
 use informer_core::controller::Overdue;
 use std::time::{Duration, Instant};
 

@@ -7,9 +7,9 @@
 
 use super::running::ControllerCore;
 use super::state::{ControllerState, SLOW_RECONCILE};
-use crate::api::server_wait::ServerWait;
-use crate::observe::Observed;
-use crate::observe::tracing::log_warning;
+use crate::base::observe::Observed;
+use crate::base::observe::tracing::log_warning;
+use crate::client::api::server_wait::ServerWait;
 use informer_core::__private::controller::{MANY_RUNS, QueueWait, RunId};
 use informer_core::controller::{ControllerConfig, Run};
 use std::time::Duration;

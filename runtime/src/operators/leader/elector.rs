@@ -3,12 +3,12 @@
 use super::host::Host;
 use super::lease::{LEASES, Lease, LeaseCall};
 use super::options::LeaderElection;
-use crate::clock::{Clock, random_seed, system_wall_clock};
-use crate::error::Error;
-use crate::factory::FactoryCore;
-use crate::informer::InformerSpec;
-use crate::observe::{ElectionEvent, Observed, Observer, notify_observer};
-use crate::sync::{Arc, Mutex, Signal};
+use crate::base::clock::{Clock, random_seed, system_wall_clock};
+use crate::base::error::Error;
+use crate::base::observe::{ElectionEvent, Observed, Observer, notify_observer};
+use crate::base::sync::{Arc, Mutex, Signal};
+use crate::informers::factory::FactoryCore;
+use crate::informers::informer::InformerSpec;
 use informer_core::leader::{Election, End, Input, Output, Response};
 use informer_core::listener::Notification;
 use informer_core::selector::FieldSelector;
@@ -197,13 +197,6 @@ impl Elector {
         let never = Signal::new();
         host.wait(&never, never.generation(), Some(self.clock.instant_now() + delay)).await;
         delay
-    }
-
-    /// Returns the next step of the request loop, or `None` once the election has ended.
-    pub fn step(&self) -> Option<ElectorStep> {
-        // A caller with its own request loop sends no dry runs, so readiness cannot wait for one.
-        self.state.lock().permission = Permission::Confirmed;
-        self.next_step()
     }
 
     /// Returns the Lease to send as a dry run, if one is due.

@@ -4,9 +4,9 @@
 
 use super::elector::Elector;
 use super::lease::LeaseCall;
-use crate::api::{ListOptions, ObjectList, Operation};
-use crate::reconcile::Pending;
-use crate::sync::{Arc, Signal};
+use crate::base::sync::{Arc, Signal};
+use crate::client::api::{ListOptions, ObjectList, Operation};
+use crate::operators::reconcile::Pending;
 use informer_core::{DynamicObject, Key};
 use std::pin::Pin;
 use std::time::{Duration, Instant};

@@ -1,6 +1,6 @@
 //! Converts between the election's records and the JSON of a Lease.
 
-use crate::api::micro_time;
+use crate::client::api::micro_time;
 use informer_core::leader::{Record, Request};
 use informer_core::object::Metadata;
 use informer_core::{Resource, Version};

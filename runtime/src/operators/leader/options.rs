@@ -1,6 +1,6 @@
 //! [`LeaderElection`]: the settings of an election.
 
-use crate::clock::random_seed;
+use crate::base::clock::random_seed;
 use informer_core::Key;
 use informer_core::leader::{Timing, TimingError};
 use informer_core::selector::is_subdomain;
@@ -9,7 +9,7 @@ use std::time::Duration;
 /// The Lease that the replicas of an operator compete for.
 ///
 /// ```
-/// # use informer_runtime::exports as informer_tokio;
+/// # use informer_runtime::adapters::exports as informer_tokio;
 /// use informer_tokio::{LeaderElection, ManagerOptions};
 ///
 /// // Keeps the Lease of an existing operator. An `Operator` takes these options through `.options(..)`.

@@ -5,8 +5,8 @@
 
 use super::exit::with_sources;
 use super::task::BoxError;
-use crate::guard::{self, Quiet};
-use crate::sync::{Arc, Mutex, Signal, thread, thread_local};
+use crate::base::guard::{self, CatchDropPanic};
+use crate::base::sync::{Arc, Mutex, Signal, thread, thread_local};
 use informer_core::Escaped;
 use std::cell::Cell;
 use std::mem;
@@ -32,7 +32,7 @@ pub(super) struct Checks {
 struct Check {
     name: String,
     probe: &'static str,
-    function: Quiet<Function>,
+    function: CatchDropPanic<Function>,
     state: Mutex<State>,
     /// Notified under the lock of `state` when a call ends.
     ended: Signal,
@@ -52,7 +52,7 @@ impl Checks {
     }
 
     pub(super) fn add(&self, name: String, function: Function) {
-        let function = Quiet::new(function);
+        let function = CatchDropPanic::new(function);
         let state = Mutex::default();
         let ended = Signal::new();
         self.checks.lock().push(Arc::new(Check { name, probe: self.probe, function, state, ended }));

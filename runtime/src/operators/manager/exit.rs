@@ -1,7 +1,7 @@
 //! Why a manager stopped, or could not start.
 
-use crate::error::{Error, Lagging};
-use crate::leader::Elector;
+use crate::base::error::{Error, Lagging};
+use crate::operators::leader::Elector;
 use informer_core::leader::End;
 use informer_core::{Escaped, Key};
 use std::net::SocketAddr;

@@ -5,11 +5,11 @@ use super::exit::{ManagerError, StopReason};
 use super::hooks::Hooks;
 use super::needs::NeedsCheck;
 use super::tasks::Tasks;
-use crate::factory::FactoryCore;
-use crate::leader::Elector;
-use crate::sharding::{ManagedFactory, ShardStatus};
-use crate::sync::atomic::{AtomicBool, Ordering};
-use crate::sync::{Arc, Mutex, OnceLock};
+use crate::base::sync::atomic::{AtomicBool, Ordering};
+use crate::base::sync::{Arc, Mutex, OnceLock};
+use crate::informers::factory::FactoryCore;
+use crate::operators::leader::Elector;
+use crate::operators::sharding::{ManagedFactory, ShardStatus};
 use informer_core::__private::needs::Needs;
 use std::fmt;
 use std::net::SocketAddr;
@@ -17,7 +17,7 @@ use std::net::SocketAddr;
 /// Stops a manager and reads its state. It is cheap to clone, and no method waits except for your own health checks.
 ///
 /// ```
-/// # use informer_runtime::exports as informer_tokio;
+/// # use informer_runtime::adapters::exports as informer_tokio;
 /// use informer_tokio::ManagerHandle;
 ///
 /// /// The status code of a readiness probe on your own server. `handle` comes from `Manager::handle`.

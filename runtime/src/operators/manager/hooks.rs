@@ -2,12 +2,12 @@
 
 use super::needs::Audit;
 use super::options::ManagerOptions;
-use crate::api::{RequestHook, RequestReport};
-use crate::factory::FactoryOptions;
-use crate::leader::Elector;
-use crate::sync::atomic::{AtomicBool, Ordering};
-use crate::sync::{Arc, OnceLock};
-use crate::transport::send_gate::WriteFence;
+use crate::base::sync::atomic::{AtomicBool, Ordering};
+use crate::base::sync::{Arc, OnceLock};
+use crate::client::api::{RequestHook, RequestReport};
+use crate::client::transport::send_gate::WriteFence;
+use crate::informers::factory::FactoryOptions;
+use crate::operators::leader::Elector;
 
 /// The state behind the write fence, `may_reconcile` and the metrics. It is created before the factory.
 #[derive(Default)]

@@ -20,15 +20,15 @@ use super::hooks::Hooks;
 use super::options::ManagerOptions;
 use super::signals::Subscription;
 use super::task::{BoxError, RunWhen, Task, TaskBody, TaskFactory};
-use crate::controller::{Barrier, SyncLimits, start_without_failing_informers};
-use crate::error::Error;
-use crate::factory::FactoryOptions;
-use crate::informer::{InformerSpec, Round};
-use crate::leader::Elector;
-use crate::leader::host::Host;
-use crate::sharding::{ManagedFactory, ShardFailure, ShardGroup, ShardHost, Sharding};
-use crate::sync::atomic::{AtomicBool, Ordering};
-use crate::sync::{Arc, Mutex, OnceLock, deadline};
+use crate::base::error::Error;
+use crate::base::sync::atomic::{AtomicBool, Ordering};
+use crate::base::sync::{Arc, Mutex, OnceLock, deadline};
+use crate::informers::factory::FactoryOptions;
+use crate::informers::informer::{InformerSpec, Round};
+use crate::operators::controller::{Barrier, SyncLimits, start_without_failing_informers};
+use crate::operators::leader::Elector;
+use crate::operators::leader::host::Host;
+use crate::operators::sharding::{ManagedFactory, ShardFailure, ShardGroup, ShardHost, Sharding};
 use informer_core::__private::leader::{Holder, Term};
 use informer_core::time::Time;
 use plan::Planning;
@@ -190,7 +190,7 @@ impl ManagerCore {
     ) -> Result<(), ManagerError> {
         let invalid = |reason| ManagerError::InvalidOptions(format!("sharding: {reason}"));
         if spec.saved.is_some() {
-            return Err(invalid(crate::informer::SHARD_WITH_SAVED_STATE.into()));
+            return Err(invalid(crate::informers::informer::SHARD_WITH_SAVED_STATE.into()));
         }
         let group = ShardGroup::new(sharding, spec.codec.resource(), host, self.handle.factory()).map_err(invalid)?;
         if self.groups.iter().any(|other| other.key() == group.key()) {

@@ -1,9 +1,9 @@
 //! A manager's metrics: those of its factories, and those of its requests, Leases and checks.
 
 use super::handle::ManagerHandle;
-use crate::metrics::families::{self, FactoryReading};
-use crate::metrics::table::Table;
-use crate::sharding::ShardStatus;
+use crate::operators::metrics::families::{self, FactoryReading};
+use crate::operators::metrics::table::Table;
+use crate::operators::sharding::ShardStatus;
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::DescriptorEncoder;
 use prometheus_client::registry::Registry;

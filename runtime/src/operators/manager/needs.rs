@@ -9,8 +9,8 @@ pub(super) use check::NeedsCheck;
 pub(super) use inspection::inspect;
 
 use super::handle::ManagerShared;
-use crate::config::TokenSource;
-use crate::sync::atomic::Ordering;
+use crate::base::sync::atomic::Ordering;
+use crate::client::config::TokenSource;
 use informer_core::__private::needs::{KindUse, Needs};
 use informer_core::operator::Need;
 use serde_json::Value;

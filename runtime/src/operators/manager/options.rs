@@ -1,8 +1,8 @@
 //! [`ManagerOptions`]: the settings of a manager.
 
 use super::needs::StatedNeeds;
-use crate::factory::FactoryOptions;
-use crate::leader::LeaderElection;
+use crate::informers::factory::FactoryOptions;
+use crate::operators::leader::LeaderElection;
 use informer_core::operator::Need;
 use serde::Serialize;
 use std::time::Duration;
@@ -14,7 +14,7 @@ use {prometheus_client::registry::Registry, std::net::SocketAddr};
 /// An `Operator` turns on the usual ones, and `Operator::options` changes them.
 ///
 /// ```
-/// # use informer_runtime::exports as informer_tokio;
+/// # use informer_runtime::adapters::exports as informer_tokio;
 /// use informer_tokio::ManagerOptions;
 /// use std::time::Duration;
 ///

@@ -1,6 +1,6 @@
 //! [`ProgressLine`]: one line on standard error that is overwritten, if that is a terminal.
 
-use crate::config::auth::Terminal;
+use crate::client::config::auth::Terminal;
 use std::io::{self, IsTerminal, Write};
 
 /// Returns to the start of the line and erases it.

@@ -1,10 +1,10 @@
 //! [`Recorder`]: the metrics that are updated as things happen. The others are read at each scrape.
 
-use crate::api::RequestHook;
-use crate::factory::FactoryOptions;
-use crate::observe::{ElectionEvent, Observed};
-use crate::sync::Arc;
-use crate::workqueue::stats::BUCKETS;
+use crate::base::observe::{ElectionEvent, Observed};
+use crate::base::sync::Arc;
+use crate::client::api::RequestHook;
+use crate::informers::factory::FactoryOptions;
+use crate::informers::workqueue::stats::BUCKETS;
 use informer_core::leader::End;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;

@@ -13,7 +13,7 @@
 
 use super::exit::StopReason;
 use super::handle::ManagerHandle;
-use crate::sync::{Arc, Mutex, thread};
+use crate::base::sync::{Arc, Mutex, thread};
 use signal_hook::SigId;
 use signal_hook::consts::{SIGINT, SIGTERM};
 use std::sync::atomic::{AtomicBool, Ordering};

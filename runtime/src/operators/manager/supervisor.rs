@@ -1,9 +1,9 @@
 //! Reports to the test kit whether a manager has started all of its controllers, and what it has not declared.
 
 use super::handle::ManagerShared;
-use crate::factory::FactoryCore;
-use crate::factory::supervisor::ManagerStatus;
-use crate::sync::atomic::Ordering;
+use crate::base::sync::atomic::Ordering;
+use crate::informers::factory::FactoryCore;
+use crate::informers::factory::supervisor::ManagerStatus;
 use informer_core::time::Time;
 
 impl ManagerStatus for ManagerShared {

@@ -2,13 +2,13 @@
 
 use super::exit::with_sources;
 use super::hooks::Hooks;
-use crate::api::{RequestReport, RequestScope, with_scope};
-use crate::clock::Clock;
-use crate::guard;
-use crate::leader::host::{Host, Job};
-use crate::sync::atomic::{AtomicBool, Ordering};
-use crate::sync::{Arc, Mutex, Signal, deadline};
-use crate::transport::send_gate::WriteFence;
+use crate::base::clock::Clock;
+use crate::base::guard;
+use crate::base::sync::atomic::{AtomicBool, Ordering};
+use crate::base::sync::{Arc, Mutex, Signal, deadline};
+use crate::client::api::{RequestReport, RequestScope, with_scope};
+use crate::client::transport::send_gate::WriteFence;
+use crate::operators::leader::host::{Host, Job};
 use informer_core::Escaped;
 use std::fmt;
 use std::future::poll_fn;

@@ -2,10 +2,10 @@
 
 use super::exit::ManagerError;
 use super::task::{RunWhen, Task, TaskBody, TaskState};
-use crate::clock::Clock;
-use crate::guard;
-use crate::leader::host::Host;
-use crate::sync::{Arc, Mutex, Signal};
+use crate::base::clock::Clock;
+use crate::base::guard;
+use crate::base::sync::{Arc, Mutex, Signal};
+use crate::operators::leader::host::Host;
 use informer_core::__private::leader::ABORT_TIMEOUT;
 use informer_core::Escaped;
 use std::mem;

@@ -1,12 +1,12 @@
 //! The metrics of informers, controllers and queues, with the names that controller-runtime and client-go use.
 
 use super::table::{Labels, Table};
-use crate::controller::key_health::KeyHealth;
-use crate::controller::rollout::RolloutStatus;
-use crate::controller::{ControllerCore, ControllerStatus};
-use crate::informer::reading::InformerReading;
-use crate::sync::Arc;
-use crate::workqueue::stats::QueueStats;
+use crate::base::sync::Arc;
+use crate::informers::informer::reading::InformerReading;
+use crate::informers::workqueue::stats::QueueStats;
+use crate::operators::controller::key_health::KeyHealth;
+use crate::operators::controller::rollout::RolloutStatus;
+use crate::operators::controller::{ControllerCore, ControllerStatus};
 use informer_core::__private::rollout::RolloutPhase;
 use informer_core::controller::Counts;
 use prometheus_client::encoding::DescriptorEncoder;

@@ -3,13 +3,13 @@
 pub(crate) mod families;
 pub(crate) mod table;
 
-use crate::clock::Clock;
-use crate::factory::Dependents;
-use crate::factory::registry::InformerRegistry;
-use crate::sync::{Arc, Mutex, Weak};
-use crate::testing::AnyFactory;
-use crate::workqueue::WorkQueue;
-use crate::workqueue::stats::Measured;
+use crate::base::clock::Clock;
+use crate::base::sync::{Arc, Mutex, Weak};
+use crate::informers::factory::Dependents;
+use crate::informers::factory::registry::InformerRegistry;
+use crate::informers::workqueue::WorkQueue;
+use crate::informers::workqueue::stats::Measured;
+use crate::operators::testing::AnyFactory;
 use families::FactoryReading;
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::DescriptorEncoder;
@@ -23,7 +23,9 @@ use std::hash::Hash;
 /// collector, and you can add to it at any time.
 ///
 /// ```
-/// # use informer_runtime::exports::{monitoring::MetricsCollector, prometheus_client, queues::WorkQueue};
+/// # use informer_runtime::adapters::exports::prometheus_client;
+/// # use informer_runtime::adapters::exports::monitoring::MetricsCollector;
+/// # use informer_runtime::adapters::exports::queues::WorkQueue;
 /// let mut registry = prometheus_client::registry::Registry::default();
 /// let metrics = MetricsCollector::register(&mut registry);
 /// let queue = WorkQueue::new();

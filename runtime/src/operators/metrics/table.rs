@@ -1,6 +1,6 @@
 //! [`Table`]: encodes several metrics of the same rows.
 
-use crate::workqueue::stats::{BUCKETS, Durations};
+use crate::informers::workqueue::stats::{BUCKETS, Durations};
 use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric, NoLabelSet};
 use prometheus_client::metrics::MetricType;
 use prometheus_client::metrics::counter::ConstCounter;

@@ -1,7 +1,7 @@
 //! A liveness check that fails while an async runtime runs no tasks, because reconcilers block all of its threads.
 
-use crate::manager::task::BoxError;
-use crate::sync::{Arc, Mutex};
+use crate::base::sync::{Arc, Mutex};
+use crate::operators::manager::task::BoxError;
 use std::pin::Pin;
 use std::time::{Duration, Instant};
 
@@ -37,7 +37,7 @@ fn with_limit(spawn: Spawner, limit: Duration) -> impl Fn() -> Result<(), BoxErr
 #[cfg(all(test, not(shuttle)))]
 mod tests {
     use super::*;
-    use crate::reconcile::run_blocking;
+    use crate::operators::reconcile::run_blocking;
 
     #[test]
     fn check_fails_until_its_task_has_run() {

@@ -42,12 +42,12 @@ pub use manifests::{ManifestOptions, crds, crds_with, manifests};
 #[cfg(feature = "main")]
 pub use webhooks::{AnyWebhooks, Installation, ServeOptions, WEBHOOK_PORT};
 
-use crate::config::Config;
-use crate::error::Error;
-use crate::informer::namespaces::checked_names;
-use crate::leader::LeaderElection;
-use crate::manager::lifecycle::exploration::AnyManager;
-use crate::manager::{ManagerCore, ManagerError, ManagerOptions};
+use crate::base::error::Error;
+use crate::client::config::Config;
+use crate::informers::informer::namespaces::checked_names;
+use crate::operators::leader::LeaderElection;
+use crate::operators::manager::lifecycle::exploration::AnyManager;
+use crate::operators::manager::{ManagerCore, ManagerError, ManagerOptions};
 use informer_core::__private::decode::{Probe, probe};
 use informer_core::__private::needs::mark_release;
 use informer_core::__private::status::complete_definition;

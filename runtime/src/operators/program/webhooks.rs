@@ -3,8 +3,8 @@
 use super::flag_names::FlagNames;
 use super::manifests::{ManifestOptions, account};
 use super::{Program, Watched};
-use crate::config::Config;
-use crate::manager::task::BoxError;
+use crate::client::config::Config;
+use crate::operators::manager::task::BoxError;
 use informer_core::operator::Need;
 use serde_json::Value;
 use std::any::Any;

@@ -2,8 +2,8 @@
 
 use super::run::RunState;
 use super::tracker::{ONLY_METADATA, Tracker};
-use crate::error::Error;
-use crate::sync::{Arc, Weak};
+use crate::base::error::Error;
+use crate::base::sync::{Arc, Weak};
 use informer_core::__private::decode::decode_json;
 use informer_core::__private::reconcile::{ChildContent, ChildState};
 use informer_core::controller::Readiness;
@@ -16,7 +16,7 @@ use std::fmt;
 /// A cached object has only the fields that its informer's type keeps.
 ///
 /// ```
-/// # use informer_runtime::exports as informer_tokio;
+/// # use informer_runtime::adapters::exports as informer_tokio;
 /// use informer_tokio::{AppliedChild, End, ReconcileError};
 ///
 /// /// `migration` is the result of `cx.apply_child` for a Job that must finish before the next child is applied.

@@ -10,8 +10,8 @@
 //! | is a kept child that does not record where its parent is | `unlocated/NAMESPACE` | `unlocated_parents` |
 //! | is a `DynamicObject` with shared fields | the field manager of each parent that has some | `shared` |
 
-use crate::error::Error;
-use crate::informer::InformerHandle;
+use crate::base::error::Error;
+use crate::informers::informer::InformerHandle;
 use informer_core::__private::children::{
     Parent, is_child_of, is_prunable_child_of, shared_managers, unlocated_parent,
 };

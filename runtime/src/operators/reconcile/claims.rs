@@ -1,9 +1,9 @@
 //! [`Claims`]: the cache of the claims beside one kind of StatefulSets.
 
 use super::read_source::{ReadSource, Stamp};
-use crate::informer::InformerHandle;
-use crate::sync::Arc;
-use crate::sync::atomic::Ordering;
+use crate::base::sync::Arc;
+use crate::base::sync::atomic::Ordering;
+use crate::informers::informer::InformerHandle;
 use informer_core::__private::controller::Query;
 use informer_core::__private::reconcile::{CLAIMS, Claim, ClaimCache};
 use informer_core::object::DecodeError;

@@ -5,12 +5,12 @@
 
 use super::kinds::ChildKind;
 use super::run::{AnyParent, Membership};
-use crate::cache::lister::{Index, Lister};
-use crate::clock::system_wall_clock;
-use crate::error::Error;
-use crate::informer::InformerHandle;
-use crate::sync::atomic::{AtomicBool, Ordering};
-use crate::sync::{Arc, Mutex};
+use crate::base::clock::system_wall_clock;
+use crate::base::error::Error;
+use crate::base::sync::atomic::{AtomicBool, Ordering};
+use crate::base::sync::{Arc, Mutex};
+use crate::informers::cache::lister::{Index, Lister};
+use crate::informers::informer::InformerHandle;
 use informer_core::__private::decode::{Misfits, decode_parent};
 use informer_core::__private::reconcile::{Cached, ChildCache, Failure, FleetCache};
 use informer_core::__private::rollout::{

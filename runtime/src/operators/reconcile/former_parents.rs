@@ -7,10 +7,10 @@
 use super::host::SendRequest;
 use super::response::decode;
 use super::state::OperatorState;
-use crate::api::ListOptions;
-use crate::api::adapter::Verbs;
-use crate::api::pager::follow;
-use crate::error::Error;
+use crate::base::error::Error;
+use crate::client::api::ListOptions;
+use crate::client::api::adapter::Verbs;
+use crate::client::api::pager::follow;
 use informer_core::__private::pages::PageChain;
 use informer_core::object::MetadataOnly;
 use informer_core::{DynamicObject, Key};

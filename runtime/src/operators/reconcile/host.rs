@@ -1,9 +1,9 @@
 //! What a reconcile needs of its controller and its adapter.
 
-use crate::api::Operation;
-use crate::clock::system_wall_clock;
-use crate::error::Error;
-use crate::observe::Observed;
+use crate::base::clock::system_wall_clock;
+use crate::base::error::Error;
+use crate::base::observe::Observed;
+use crate::client::api::Operation;
 use informer_core::__private::controller::StatusChange;
 use informer_core::__private::readiness::Clocks;
 use informer_core::Key;

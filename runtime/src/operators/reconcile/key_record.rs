@@ -1,7 +1,7 @@
 //! [`KeyRecord`]: what a controller keeps for one key, until its object is deleted or the Lease is lost.
 
 use super::run::ActiveRun;
-use crate::sync::{Arc, Mutex};
+use crate::base::sync::{Arc, Mutex};
 use informer_core::__private::needs::Permission;
 use informer_core::__private::reconcile::ParentMemory;
 use informer_core::controller::{Finished, Verdict};

@@ -6,11 +6,11 @@
 use super::child_index::{Objects, add_index};
 use super::claims::Claims;
 use super::tracker::Tracker;
-use crate::clock::random_seed;
-use crate::error::Error;
-use crate::informer::{AnyCache, InformerHandle};
-use crate::sync::atomic::Ordering;
-use crate::sync::{Arc, Mutex, OnceLock};
+use crate::base::clock::random_seed;
+use crate::base::error::Error;
+use crate::base::sync::atomic::Ordering;
+use crate::base::sync::{Arc, Mutex, OnceLock};
+use crate::informers::informer::{AnyCache, InformerHandle};
 use informer_core::__private::children::{ImmutableField, Parent, immutable_fields_in_schema};
 use informer_core::__private::controller::{Dependencies, Query};
 use informer_core::__private::readiness::StatusSchema;

@@ -5,9 +5,9 @@
 use super::host::Host;
 use super::run::RunState;
 use super::state::OperatorState;
-use crate::api::plan_log::PlanEntry;
-use crate::observe::{ChildAction, ChildChange, Observed};
-use crate::sync::atomic::Ordering;
+use crate::base::observe::{ChildAction, ChildChange, Observed};
+use crate::base::sync::atomic::Ordering;
+use crate::client::api::plan_log::PlanEntry;
 use informer_core::__private::children::PlannedWrite;
 use informer_core::__private::plan::Effect;
 use informer_core::__private::reconcile::{ChildEffect, Notice};
@@ -37,16 +37,12 @@ pub(super) fn report(notice: Notice, host: &dyn Host, state: &OperatorState, run
         Notice::StatusRewritten { rival } => {
             host.observe(&Observed::StatusRewritten { controller, key, rival: &rival })
         }
-        Notice::StatusApplyRejected(error) => tracing::debug!(
-            target: "informer_runtime::operator::set_status",
-            "cannot take ownership of status fields: {error}"
-        ),
-        Notice::Unsaved(fields) => tracing::warn!(
-            target: "informer_runtime::operator::conclude",
-            "{}: these status fields are not stored yet: {}", Escaped(key), Escaped(&fields)
-        ),
+        Notice::StatusApplyRejected(error) => tracing::debug!("cannot take ownership of status fields: {error}"),
+        Notice::Unsaved(fields) => {
+            tracing::warn!("{}: these status fields are not stored yet: {}", Escaped(key), Escaped(&fields))
+        }
         Notice::Mistake(warning) => {
-            tracing::warn!(target: "informer_runtime::operator::apply", "{}", Escaped(&warning))
+            tracing::warn!("{}", Escaped(&warning))
         }
         Notice::Limited(limitation, message) => {
             if state.limitations.lock().insert(limitation) {
@@ -58,15 +54,16 @@ pub(super) fn report(notice: Notice, host: &dyn Host, state: &OperatorState, run
                 && fleet.is_new_kind(kind, &state.kinds[kind], state.manager(), is_upgrade)
             {
                 tracing::warn!(
-                    target: "informer_runtime::operator::apply",
                     "revision {} gives {} its first {}; if the previous release does not declare that kind, a rollback leaves it",
-                    fleet.rules.revision(), Escaped(key), state.kinds[kind].resource.kind,
+                    fleet.rules.revision(),
+                    Escaped(key),
+                    state.kinds[kind].resource.kind,
                 );
             }
         }
         Notice::LeftRevision(revision) => {
             if let Some(warning) = state.fleet.as_ref().and_then(|fleet| fleet.downgrade_warning(&revision)) {
-                tracing::warn!(target: "informer_runtime::operator::rollout", "controller {controller}: {warning}");
+                tracing::warn!("controller {controller}: {warning}");
             }
         }
         Notice::RolloutChanged(state) => {

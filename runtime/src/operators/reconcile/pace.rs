@@ -1,8 +1,8 @@
 //! [`DiagnosisPace`]: the rate limits for a controller's lists of Pods and Events.
 
-use crate::clock::Clock;
-use crate::factory::FactoryCore;
-use crate::sync::{Arc, Mutex};
+use crate::base::clock::Clock;
+use crate::base::sync::{Arc, Mutex};
+use crate::informers::factory::FactoryCore;
 use informer_core::__private::reconcile::{EventTicket, EventTurns, Pace, Permit, SharedPace};
 use std::collections::BTreeMap;
 use std::time::Duration;

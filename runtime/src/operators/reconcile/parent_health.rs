@@ -4,9 +4,9 @@
 //! parent, and it ends with its controller.
 
 use super::run::Membership;
-use crate::clock::system_wall_clock;
-use crate::guard::{self, Quiet};
-use crate::sync::Mutex;
+use crate::base::clock::system_wall_clock;
+use crate::base::guard::{self, CatchDropPanic};
+use crate::base::sync::Mutex;
 use informer_core::__private::reconcile::{Cached, FalseCondition, Rules, UnhealthyGroup, UnhealthyParents};
 use informer_core::{Key, Obj, Object};
 use serde::Serialize;
@@ -16,7 +16,7 @@ use std::any::Any;
 type ReadConditions = Box<dyn Fn(&dyn Any, &Rules) -> Vec<FalseCondition> + Send + Sync>;
 
 pub(crate) struct ParentHealth {
-    read: Quiet<ReadConditions>,
+    read: CatchDropPanic<ReadConditions>,
     unhealthy: Mutex<UnhealthyParents>,
 }
 
@@ -26,7 +26,7 @@ impl ParentHealth {
             let parent: &Obj<T> = parent.downcast_ref().expect("the primary source has the parents' type");
             own_conditions(parent, rules, &|| only.as_ref().is_none_or(|only| only(parent)))
         });
-        ParentHealth { read: Quiet::new(read), unhealthy: Mutex::default() }
+        ParentHealth { read: CatchDropPanic::new(read), unhealthy: Mutex::default() }
     }
 
     /// Takes the `Obj` that is now cached for `key`, or `None` if there is none.

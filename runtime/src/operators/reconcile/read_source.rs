@@ -5,10 +5,10 @@
 //! | `Controller::reads` | whole objects | the cache |
 //! | `Controller::fetches` | a [`Stamp`] of each object | a GET, whose response is kept while some key reads it |
 
-use crate::cache::lister::Lister;
-use crate::clock::random_seed;
-use crate::informer::{AnyCache, InformerHandle};
-use crate::sync::{Arc, Mutex};
+use crate::base::clock::random_seed;
+use crate::base::sync::{Arc, Mutex};
+use crate::informers::cache::lister::Lister;
+use crate::informers::informer::{AnyCache, InformerHandle};
 use informer_core::__private::controller::{Dependencies, Query};
 use informer_core::__private::reconcile::input_version;
 use informer_core::object::DecodeError;

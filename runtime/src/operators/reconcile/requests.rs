@@ -6,11 +6,11 @@ use super::kinds::ChildKind;
 use super::response::{Revision, decode};
 use super::run::RunState;
 use super::state::OperatorState;
-use crate::api::adapter::Verbs;
-use crate::api::event::{Event, Reporter};
-use crate::api::finalizer::FinalizerEdit;
-use crate::api::{DeleteOptions, FieldValidation, ListOptions, Operation, PatchType, PropagationPolicy};
-use crate::error::Error;
+use crate::base::error::Error;
+use crate::client::api::adapter::Verbs;
+use crate::client::api::event::{Event, Reporter};
+use crate::client::api::finalizer::FinalizerEdit;
+use crate::client::api::{DeleteOptions, FieldValidation, ListOptions, Operation, PatchType, PropagationPolicy};
 use informer_core::__private::children::{ApplyRequest, Deletion, Dependents, Parent, PatchFormat, Purpose};
 use informer_core::__private::reconcile::{PODS, Request};
 use informer_core::__private::rollout::CREATION_NOTE;
@@ -22,9 +22,6 @@ use serde_json::Value;
 
 /// The response that stands for an object which is gone.
 const GONE: &[u8] = b"null";
-
-/// Users' log filters name this released target.
-const LOG_TARGET: &str = "informer_runtime::operator::session";
 
 type Response = Result<Vec<u8>, Error>;
 
@@ -192,7 +189,7 @@ impl Sender<'_> {
     /// The parent may be about to disappear, so the Event is not left to a queue.
     async fn warn(&self, reason: &str, action: &str, warning: &str) {
         let key = &self.parent.key;
-        tracing::warn!(target: LOG_TARGET, reason, "{}: {}", Escaped(key), Escaped(warning));
+        tracing::warn!(reason, "{}: {}", Escaped(key), Escaped(warning));
         let event = Event::warning(&self.parent.reference, key.namespace(), reason, action, warning);
         let reporter = Reporter::new(&self.state.event_source, &self.parent.manager);
         let create = async |namespace| self.call(reporter.create(&event, namespace)?).await;
@@ -202,7 +199,7 @@ impl Sender<'_> {
             result = create(Some(&self.state.own_namespace)).await;
         }
         if let Err(error) = result {
-            tracing::warn!(target: LOG_TARGET, "{}: cannot record the Event {reason}: {error}", Escaped(key));
+            tracing::warn!("{}: cannot record the Event {reason}: {error}", Escaped(key));
         }
     }
 

@@ -1,6 +1,6 @@
 //! Decodes the parts of responses that the calls of a reconciler need.
 
-use crate::error::Error;
+use crate::base::error::Error;
 use informer_core::object::DecodeError;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;

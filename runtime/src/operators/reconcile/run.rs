@@ -1,10 +1,10 @@
 //! [`RunState`]: one reconcile, as its concurrent calls share it.
 
 use super::host::SendRequest;
-use crate::api::plan_log::PlanEntry;
-use crate::observe::ChildChange;
-use crate::sync::atomic::{AtomicBool, Ordering};
-use crate::sync::{Arc, Mutex};
+use crate::base::observe::ChildChange;
+use crate::base::sync::atomic::{AtomicBool, Ordering};
+use crate::base::sync::{Arc, Mutex};
+use crate::client::api::plan_log::PlanEntry;
 use informer_core::__private::children::Parent;
 use informer_core::__private::reconcile::{Cached, Caches, Reconcile, Traffic};
 use informer_core::object::OwnerError;

@@ -11,7 +11,7 @@
 //! | is any other | as the rules judge it, with the memory of its earlier states |
 
 use super::host::Host;
-use crate::sync::{Arc, Mutex, Weak};
+use crate::base::sync::{Arc, Mutex, Weak};
 use informer_core::__private::readiness::{Judge, ReadinessMemory, ReadinessRule};
 use informer_core::__private::reconcile::{ChildState, Failure};
 use informer_core::Resource;

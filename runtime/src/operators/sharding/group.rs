@@ -6,7 +6,7 @@
 //!
 //! A replica that cannot work stays out of the group, so that its shards go to the others. The states are:
 //!
-//! | State | Shown by | Meaning |
+//! | State | LastDelivered by | Meaning |
 //! |---|---|---|
 //! | *Yielding* | `is_yielding` | It lacks a permission or a CRD, so it does not begin to join. |
 //! | Joining | `member_election` | It campaigns for its member Lease. |
@@ -21,14 +21,14 @@ use super::poller::{GROUP_LABEL, LeasePoller};
 use super::slot::{ShardFailure, Slot};
 use super::sources::unsynced_informers;
 use super::withdrawal::Withdrawal;
-use crate::clock::random_seed;
-use crate::config::Config;
-use crate::controller::SyncLimits;
-use crate::factory::FactoryCore;
-use crate::guard;
-use crate::leader::Elector;
-use crate::sync::Arc;
-use crate::transport::send_gate::WriteFence;
+use crate::base::clock::random_seed;
+use crate::base::guard;
+use crate::base::sync::Arc;
+use crate::client::config::Config;
+use crate::client::transport::send_gate::WriteFence;
+use crate::informers::factory::FactoryCore;
+use crate::operators::controller::SyncLimits;
+use crate::operators::leader::Elector;
 use informer_core::__private::leader::is_alone;
 use informer_core::__private::needs::Needs;
 use informer_core::leader::Input;

@@ -1,11 +1,11 @@
 //! What sharding needs from an adapter.
 
 use super::poller::LeasePoller;
-use crate::config::Config;
-use crate::factory::FactoryCore;
-use crate::leader::Elector;
-use crate::sync::Arc;
-use crate::transport::send_gate::WriteFence;
+use crate::base::sync::Arc;
+use crate::client::config::Config;
+use crate::client::transport::send_gate::WriteFence;
+use crate::informers::factory::FactoryCore;
+use crate::operators::leader::Elector;
 use informer_core::selector::Shard;
 
 /// An adapter's factory.

@@ -1,6 +1,6 @@
 //! [`Sharding`]: the settings of a sharded controller.
 
-use crate::leader::LeaderElection;
+use crate::operators::leader::LeaderElection;
 use informer_core::selector::ShardBy;
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use std::time::Duration;
 /// The operator needs the verbs `get`, `list`, `create`, `update` and `delete` on `leases.coordination.k8s.io`.
 ///
 /// ```
-/// # use informer_runtime::exports as informer_tokio;
+/// # use informer_runtime::adapters::exports as informer_tokio;
 /// use informer_tokio::{ShardBy, Sharding};
 ///
 /// // Pass it to `Operator::sharded`. The objects of one namespace stay in one of the 12 shards.

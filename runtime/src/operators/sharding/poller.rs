@@ -2,14 +2,14 @@
 //!
 //! A watch would not do, because only a consistent read proves that a Lease has not been renewed.
 
-use crate::api::{ListOptions, ObjectList};
-use crate::clock::Clock;
-use crate::error::Error;
-use crate::factory::FactoryCore;
-use crate::leader::Lease;
-use crate::leader::host::Host;
-use crate::observe::{ElectionEvent, Observed, Observer, notify_observer};
-use crate::sync::{Arc, Mutex, Signal};
+use crate::base::clock::Clock;
+use crate::base::error::Error;
+use crate::base::observe::{ElectionEvent, Observed, Observer, notify_observer};
+use crate::base::sync::{Arc, Mutex, Signal};
+use crate::client::api::{ListOptions, ObjectList};
+use crate::informers::factory::FactoryCore;
+use crate::operators::leader::Lease;
+use crate::operators::leader::host::Host;
 use informer_core::__private::leader::list_failed;
 use informer_core::leader::Timing;
 use informer_core::selector::LabelSelector;

@@ -1,7 +1,7 @@
 //! How far the informers of a shard's controllers have synced.
 
-use crate::error::Lagging;
-use crate::factory::FactoryCore;
+use crate::base::error::Lagging;
+use crate::informers::factory::FactoryCore;
 
 /// The shard's own informers that have not synced, and the first such source.
 pub(super) fn unsynced_informers(factory: &FactoryCore) -> impl Iterator<Item = Lagging> + use<> {

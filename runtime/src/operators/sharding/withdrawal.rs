@@ -5,9 +5,9 @@
 
 use super::host::ManagedFactory;
 use super::sources::{can_any_controller_run, unsynced_informers};
-use crate::controller::SyncLimits;
-use crate::error::Lagging;
-use crate::sync::Arc;
+use crate::base::error::Lagging;
+use crate::base::sync::Arc;
+use crate::operators::controller::SyncLimits;
 use informer_core::time::Time;
 
 /// The factory of the shard that could not run. It holds no Lease and reconciles nothing, but its informers keep trying.

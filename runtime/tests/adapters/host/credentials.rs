@@ -65,7 +65,8 @@ fn relative_paths_survive_a_change_of_directory() {
         let renewed = write_files(&server.ca);
         let built = Config::from_url(&server.url).unwrap().with_ca_file("ca");
         let built = built.with_client_certificate_files("certificate", "key");
-        let connected = writer(built.with_token_source(informer_runtime::config::TokenSource::file("token")), LONG);
+        let connected =
+            writer(built.with_token_source(informer_runtime::client::config::TokenSource::file("token")), LONG);
 
         std::env::set_current_dir("/").unwrap();
         writer(loaded, LONG)("1").unwrap();

@@ -1,9 +1,9 @@
 //! Sources, API versions and parents that go away while a controller runs.
 
-use super::super::adapter::itself;
+use super::super::adapter::triggers::itself;
 use super::super::support::{factory, fast_retries, serve, warnings_with};
 use super::*;
-use informer_runtime::testing::AnyFactory;
+use informer_runtime::operators::testing::AnyFactory;
 use std::sync::OnceLock;
 
 #[test]

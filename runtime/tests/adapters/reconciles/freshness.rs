@@ -1,6 +1,9 @@
 //! Reconciles do not run on caches that lack earlier writes. The watches in these tests deliver nothing.
 
-use super::super::adapter::{ListStrategy, ManagerError, Operation, Verb};
+use super::super::adapter::ManagerError;
+use super::super::adapter::caching::ListStrategy;
+use super::super::adapter::monitoring::Verb;
+use super::super::adapter::requests::Operation;
 use super::*;
 
 fn generated() -> Value {

@@ -1,6 +1,6 @@
 //! A hub goes on when one of its member clusters fails.
 
-use super::super::adapter::ListStrategy;
+use super::super::adapter::caching::ListStrategy;
 use super::super::fast_retries;
 use super::tasks::{elected, spawn_run};
 use super::*;

@@ -16,8 +16,12 @@ pub(crate) mod tasks;
 mod wait_until;
 mod workers;
 
+use super::adapter::caching::Tuning;
+use super::adapter::monitoring::Observed;
 use super::adapter::prelude::*;
-use super::adapter::{Lookup, Observed, RateLimiter, RunningController, Tuning, labels_changed, labels_match};
+use super::adapter::queues::RateLimiter;
+use super::adapter::triggers::{labels_changed, labels_match};
+use super::adapter::{Lookup, RunningController};
 use super::support::{ConfigMap, Log, Widget};
 use super::{key_source, on_runtime};
 use informer_sim::{Fault, Options, Served, Server};

@@ -1,9 +1,10 @@
 //! A manager stays up through outages and broken kinds, and is ready only if it can work.
 
-use super::super::adapter::{ListStrategy, ManagerError, StopReason};
+use super::super::adapter::caching::ListStrategy;
+use super::super::adapter::{ManagerError, StopReason};
 use super::tasks::{elected, spawn_run};
 use super::*;
-use informer_runtime::leader::LEASES;
+use informer_runtime::operators::leader::LEASES;
 use std::sync::{Mutex, mpsc};
 
 const RETRY: Duration = Duration::from_millis(50);

@@ -2,7 +2,7 @@
 
 use super::super::adapter::{ManagerError, Plan, Readiness, Rollout};
 use super::*;
-use informer_runtime::leader::LEASES;
+use informer_runtime::operators::leader::LEASES;
 
 const EVENTS: Resource = Resource::namespaced("events.k8s.io", "v1", "events", "Event");
 

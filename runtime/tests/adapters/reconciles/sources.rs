@@ -127,7 +127,7 @@ fn optional_tracked_read_tells_not_installed_from_empty() {
         cluster.factory.start();
         until(|| seen.len() == 1);
         cluster.install_monitors();
-        until(|| seen.len() == 2 && informer.phase() == super::super::adapter::Phase::Watching);
+        until(|| seen.len() == 2 && informer.phase() == super::super::adapter::monitoring::Phase::Watching);
         cluster.remove_monitors();
         until(|| seen.len() == 3);
         let absent = "the resource monitors.example.com is not installed";

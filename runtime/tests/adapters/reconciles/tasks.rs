@@ -2,7 +2,7 @@
 
 use super::super::adapter::{ManagerError, ManagerHandle, StopReason};
 use super::*;
-use informer_runtime::leader::LEASES;
+use informer_runtime::operators::leader::LEASES;
 use std::sync::atomic::AtomicUsize;
 use std::sync::{Mutex, mpsc};
 use std::thread::JoinHandle;

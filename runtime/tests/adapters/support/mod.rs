@@ -13,9 +13,8 @@ pub(crate) use script::*;
 pub(crate) use test_support::{Acceptor, Relay, TIMEOUT as LONG, eventually, listen};
 pub(crate) use warnings::warnings_with;
 
-use super::adapter::{
-    Client, Config, Factory, FactoryOptions, InformerSpec, Key, ListStrategy, Notification, Object, Tuning,
-};
+use super::adapter::caching::{ListStrategy, Tuning};
+use super::adapter::{Client, Config, Factory, FactoryOptions, InformerSpec, Key, Notification, Object};
 use informer_sim::{Config as SimConfig, Fill, Options, Served, Server};
 use std::time::Duration;
 

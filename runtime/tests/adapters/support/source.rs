@@ -1,7 +1,10 @@
 //! A scripted custom source, and what every adapter must do with it.
 
+use super::super::adapter::monitoring::{Notice, Observed};
+use super::super::adapter::objects::Version;
+use super::super::adapter::sources::{SourceError, SourceEvent};
 use super::{ConfigMap, Log};
-use informer_runtime::exports::*;
+use informer_runtime::adapters::exports::*;
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};
 

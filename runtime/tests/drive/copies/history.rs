@@ -11,9 +11,9 @@ use informer_core::store::checkpoint::Saved;
 use informer_core::time::Duration;
 use informer_runtime::__private::{AfterSave, SaveWait, Wait};
 use informer_runtime::Error;
-use informer_runtime::factory::FactoryCore;
-use informer_runtime::informer::InformerHandle;
-use informer_runtime::informer::driver::IoEvent;
+use informer_runtime::informers::factory::FactoryCore;
+use informer_runtime::informers::informer::InformerHandle;
+use informer_runtime::informers::informer::driver::IoEvent;
 
 const STEPS: usize = 100;
 

@@ -2,8 +2,8 @@
 
 use super::*;
 use informer_core::controller::{Run, Verdict, itself};
-use informer_runtime::controller::{ControllerBuilder, ControllerCore, Work};
-use informer_runtime::informer::manual::FedSpec;
+use informer_runtime::informers::informer::manual::FedSpec;
+use informer_runtime::operators::controller::{ControllerBuilder, ControllerCore, Work};
 
 pub(super) const NONE: [&str; 0] = [];
 

@@ -1,9 +1,10 @@
 //! The metrics of a multi-namespace informer.
 
 use super::*;
-use informer_runtime::exports::monitoring::MetricsCollector;
-use informer_runtime::exports::prometheus_client::{encoding::text::encode, registry::Registry};
-use informer_runtime::testing::AnyFactory;
+use informer_runtime::adapters::exports::monitoring::MetricsCollector;
+use informer_runtime::adapters::exports::prometheus_client::encoding::text::encode;
+use informer_runtime::adapters::exports::prometheus_client::registry::Registry;
+use informer_runtime::operators::testing::AnyFactory;
 
 /// Stands in for an adapter's factory.
 #[derive(Clone)]

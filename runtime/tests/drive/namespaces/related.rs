@@ -4,8 +4,8 @@ use super::controller::{NONE, Worker};
 use super::*;
 use informer_core::controller::Verdict;
 use informer_runtime::__private::{confine, in_namespaces};
-use informer_runtime::controller::ControllerBuilder;
-use informer_runtime::informer::InformerDefaults;
+use informer_runtime::informers::informer::InformerDefaults;
+use informer_runtime::operators::controller::ControllerBuilder;
 
 const ALL: &str = "";
 

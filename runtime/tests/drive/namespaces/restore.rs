@@ -2,7 +2,7 @@
 
 use super::controller::{NONE, settled};
 use super::*;
-use informer_runtime::controller::Work;
+use informer_runtime::operators::controller::Work;
 
 impl Multi {
     /// Receives an event in `a` that is older than its cache, and lists the restored state of `a` and `b`.

@@ -1,8 +1,8 @@
 //! `InformerSpec::shard`. The tests of the real server cover its filter, and churn.
 
 use informer_blocking::caching::Shard;
-use informer_blocking::itself;
 use informer_blocking::prelude::*;
+use informer_blocking::triggers::itself;
 use informer_testkit::Cluster;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 

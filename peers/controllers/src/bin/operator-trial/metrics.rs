@@ -3,7 +3,9 @@
 use crate::process::Operator;
 use informer_controller_sides::Result;
 use informer_peers::operator::Usage;
-use informer_tokio::{Client, Operation, Verb};
+use informer_tokio::Client;
+use informer_tokio::monitoring::Verb;
+use informer_tokio::requests::Operation;
 use std::time::Duration;
 
 /// An operator is idle when it has written nothing for this long, and has used at most [`IDLE_CPU_S`].

@@ -1,11 +1,13 @@
 //! Our work queue and controller in the jobs `queue` and `reconcile`.
 
 use crate::tiny::{TinyObject, object};
-use informer_blocking::WorkQueue;
+use informer_blocking::queues::WorkQueue;
 use informer_peers::meter::Meter;
 use informer_peers::queue::{Queue, WORKERS, reconciles};
 use informer_peers::side::Figures;
-use informer_tokio::{Change, Controller, Factory, FedSpec, Outcome, ReconcileError, Version};
+use informer_tokio::{Controller, Factory, Outcome, ReconcileError};
+use informer_tokio::objects::Version;
+use informer_tokio::sources::{Change, FedSpec};
 use std::sync::Arc;
 use std::time::Duration;
 

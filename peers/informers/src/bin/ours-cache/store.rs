@@ -4,8 +4,10 @@ use crate::tiny::{TinyObject, key, object};
 use informer_peers::cache::{Tiny, mean_ns};
 use informer_peers::side::Figures;
 use informer_tokio::core::store::{IndexDef, Store};
-use informer_tokio::runtime::sync::RwLock;
-use informer_tokio::{Factory, FedSpec, Key, Object, Version};
+use informer_runtime::base::sync::RwLock;
+use informer_tokio::{Factory, Key, Object};
+use informer_tokio::objects::Version;
+use informer_tokio::sources::FedSpec;
 use std::hint::black_box;
 
 /// The number of updates or reads per mean.

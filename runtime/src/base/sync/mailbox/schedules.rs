@@ -3,9 +3,9 @@
 //! Each `detects_*` test plants a bug, and asserts that shuttle finds it as a failed assertion or a deadlock.
 
 use super::{Driver, Inbox};
+use crate::base::sync::atomic::{AtomicBool, Ordering};
+use crate::base::sync::{Arc, Signal};
 use crate::schedules::{assert_finds_bug, check_exhaustive, check_sampled};
-use crate::sync::atomic::{AtomicBool, Ordering};
-use crate::sync::{Arc, Signal};
 use shuttle::thread::spawn;
 use std::io;
 

@@ -425,22 +425,6 @@ macro_rules! __api_type {
                 name: &str,
                 cleanup: impl FnOnce() -> $crate::client_api!(@returns Result<(), ReconcileError> $(, $Fut)?),
             ) -> Result<Option<Obj<T>>, ReconcileError> {
-                #[allow(deprecated)]
-                self.finalizer(object, name, cleanup)$(.$await)?
-            }
-
-            /// Like [`reconcile_finalizer`](Self::reconcile_finalizer), with an error type that the caller must name.
-            ///
-            /// # Errors
-            ///
-            /// The error of `cleanup`, or as [`add_finalizer`](Self::add_finalizer).
-            #[deprecated(note = "use reconcile_finalizer, whose cleanup can use `?` without type annotations")]
-            pub $($async)? fn finalizer<E: From<Error> $(, $Fut: Future<Output = Result<(), E>>)?>(
-                &self,
-                object: &Obj<T>,
-                name: &str,
-                cleanup: impl FnOnce() -> $crate::client_api!(@returns Result<(), E> $(, $Fut)?),
-            ) -> Result<Option<Obj<T>>, E> {
                 if !object.metadata().is_terminating() {
                     return match self.add_finalizer(object, name)$(.$await)? {
                         Err(error) if error.is_not_found() => Ok(None),

@@ -27,7 +27,7 @@ macro_rules! __client_methods {
 
             /// The API for `resource`, for a type such as `DynamicObject` that has no fixed resource.
             pub fn api_of<T: Object>(&self, resource: Resource) -> Api<T> {
-                $crate::api::adapter::__private::remember_projection(T::PROJECTION);
+                $crate::client::api::adapter::__private::remember_projection(T::PROJECTION);
                 let verbs = Verbs::new(resource, &self.settings.field_manager);
                 Api { client: self.clone(), verbs, object: PhantomData }
             }
@@ -161,73 +161,6 @@ macro_rules! __client_methods {
                     requests.record(self.execute(operation)$(.$await)?)?;
                 }
                 Ok(requests.finish())
-            }
-        }
-
-        /// # Older forms
-        ///
-        /// These are deprecated. [`Api`] has all verbs.
-        impl Client {
-            /// Shorthand for [`Api::get`].
-            #[deprecated(note = "use `client.api::<T>().get`")]
-            pub $($async)? fn get<T: Object>(&self, key: &Key<impl AsRef<str>>) -> Result<T, Error> {
-                self.api().get(key)$(.$await)?
-            }
-
-            /// Shorthand for [`Api::create`].
-            #[deprecated(note = "use `client.api::<T>().create`")]
-            pub $($async)? fn create<T: Object + Serialize>(&self, namespace: &str, object: &T) -> Result<T, Error> {
-                self.api().create(namespace, object)$(.$await)?
-            }
-
-            /// Shorthand for [`Api::update`].
-            #[deprecated(note = "use `client.api::<T>().update`")]
-            pub $($async)? fn update<T: Object + Serialize>(
-                &self,
-                key: &Key<impl AsRef<str>>,
-                object: &T,
-            ) -> Result<T, Error> {
-                self.api().update(key, object)$(.$await)?
-            }
-
-            /// Shorthand for [`Api::update_status`].
-            #[deprecated(note = "use `client.api::<T>().update_status`")]
-            pub $($async)? fn update_status<T: Object + Serialize>(
-                &self,
-                key: &Key<impl AsRef<str>>,
-                object: &T,
-            ) -> Result<T, Error> {
-                self.api().update_status(key, object)$(.$await)?
-            }
-
-            /// Shorthand for [`Api::merge_patch`].
-            #[deprecated(note = "use `client.api::<T>().merge_patch`")]
-            pub $($async)? fn merge_patch<T: Object>(
-                &self,
-                key: &Key<impl AsRef<str>>,
-                patch: &(impl Serialize + ?Sized),
-            ) -> Result<T, Error> {
-                self.api().merge_patch(key, patch)$(.$await)?
-            }
-
-            /// Shorthand for [`Api::merge_patch_status`].
-            #[deprecated(note = "use `client.api::<T>().merge_patch_status`")]
-            pub $($async)? fn merge_patch_status<T: Object>(
-                &self,
-                key: &Key<impl AsRef<str>>,
-                patch: &(impl Serialize + ?Sized),
-            ) -> Result<T, Error> {
-                self.api().merge_patch_status(key, patch)$(.$await)?
-            }
-
-            /// Shorthand for [`Api::delete`].
-            #[deprecated(note = "use `client.api::<T>().delete`")]
-            pub $($async)? fn delete<T: Object>(
-                &self,
-                key: &Key<impl AsRef<str>>,
-                options: impl Into<DeleteOptions>,
-            ) -> Result<Deletion<T>, Error> {
-                self.api().delete(key, options)$(.$await)?
             }
         }
 

@@ -7,8 +7,8 @@
 
 use super::documents::{Entry, ResourceList, Root, is_name};
 use super::{Discovery, DiscoveryFailure};
-use crate::api::{ApiRequest, Operation};
-use crate::error::Error;
+use crate::base::error::Error;
+use crate::client::api::{ApiRequest, Operation};
 use informer_core::wire::Verb;
 
 /// A server responds in the first of these formats that it supports.

@@ -1,7 +1,7 @@
 //! Resolves the resource names that kubectl accepts, and suggests corrections.
 
 use super::{ApiResource, Discovery, DiscoveryFailure};
-use crate::error::Error;
+use crate::base::error::Error;
 use informer_core::Resource;
 use std::fmt;
 

@@ -1,6 +1,6 @@
 use super::{Discovery, DiscoveryRequests};
-use crate::api::ApiRequest;
-use crate::error::Error;
+use crate::base::error::Error;
+use crate::client::api::ApiRequest;
 use serde_json::{Value, json};
 
 /// Runs a discovery, and also returns the paths that it requested.

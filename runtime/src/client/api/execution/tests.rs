@@ -1,5 +1,5 @@
 use super::*;
-use crate::api::settings::RateLimit;
+use crate::client::api::settings::RateLimit;
 use informer_core::wire::Verb;
 use std::sync::atomic::{AtomicU32, Ordering};
 
@@ -78,7 +78,7 @@ fn write_fence_stops_writes_and_their_retries_but_not_reads() {
 
 #[test]
 fn request_scope_fences_and_observes_only_the_calls_inside_it() {
-    use crate::api::{RequestScope, with_scope};
+    use crate::client::api::{RequestScope, with_scope};
 
     struct OneWrite(AtomicU32);
 
@@ -143,19 +143,19 @@ fn gzip_is_checked_for_truncation_and_capped_after_decompression() {
         Ok(response)
     });
     assert_eq!((sent, body.unwrap()), (2, vec![b'a'; 1000]));
-    let mut nearly_full = Response { body: vec![0; crate::api::MAX_ANSWER - 999], ..response() };
+    let mut nearly_full = Response { body: vec![0; crate::client::api::MAX_ANSWER - 999], ..response() };
     assert!(TooLarge::of(&nearly_full.push(GZIP).unwrap_err()).is_some());
 }
 
 #[test]
 fn collection_delete_succeeds_whatever_the_size_of_its_list() {
-    let verbs = crate::api::verbs::Verbs::new("secrets".parse().unwrap(), "");
+    let verbs = crate::client::api::verbs::Verbs::new("secrets".parse().unwrap(), "");
     for (code, start, succeeds) in [(200, b"{", true), (200, b"<", false), (500, b"{", false)] {
         let operation = verbs.delete_collection("web", &Default::default(), &Default::default()).unwrap();
         let (sent, result) = run_with(operation, |_| {
             let mut response = Response::new(Head::new(code));
             response.push(start)?;
-            response.push(&vec![0; crate::api::MAX_ANSWER]).map(|()| response)
+            response.push(&vec![0; crate::client::api::MAX_ANSWER]).map(|()| response)
         });
         assert_eq!((sent, result.is_ok()), (1, succeeds));
     }

@@ -2,8 +2,8 @@
 
 use super::process::{self, Captured, Exit, Terminal};
 use super::{Secret, credential_error};
-use crate::error::ConfigError;
-use crate::sync::Mutex;
+use crate::base::error::ConfigError;
+use crate::base::sync::Mutex;
 use informer_core::__private::parse::parse_timestamp;
 use informer_core::time::Time;
 use serde::Deserialize;

@@ -1,8 +1,8 @@
 //! Acting as another user.
 
 use super::credential_error;
-use crate::config::RESERVED;
-use crate::error::ConfigError;
+use crate::base::error::ConfigError;
+use crate::client::config::RESERVED;
 use http::{HeaderName, HeaderValue};
 use percent_encoding::utf8_percent_encode;
 use std::collections::BTreeMap;
@@ -10,11 +10,11 @@ use std::collections::BTreeMap;
 /// The user to act as, like `kubectl --as`. The authenticated user needs the `impersonate` permission.
 ///
 /// ```
-/// # use informer_runtime::config::{Config, Impersonation};
+/// # use informer_runtime::client::config::{Config, Impersonation};
 /// let mut auditor = Impersonation::new("auditor");
 /// auditor.groups.push("readers".into());
 /// let config = Config::from_url("https://10.0.0.1")?.with_impersonation(auditor);
-/// # Ok::<(), informer_runtime::config::ConfigError>(())
+/// # Ok::<(), informer_runtime::client::config::ConfigError>(())
 /// ```
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]

@@ -16,7 +16,7 @@ pub(crate) use process::Terminal;
 pub use secret::Secret;
 pub use token::{TOKEN_FILE_PERIOD, TokenCell, TokenFile, TokenSource};
 
-use crate::error::{ConfigError, ConfigErrorKind};
+use crate::base::error::{ConfigError, ConfigErrorKind};
 use base64::prelude::{BASE64_STANDARD, Engine};
 
 /// A username and password for HTTP basic authentication.

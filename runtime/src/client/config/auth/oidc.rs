@@ -1,8 +1,8 @@
 //! The settings and tokens of the `oidc` auth provider.
 
 use super::{Secret, credential_error};
-use crate::error::ConfigError;
-use crate::sync::Mutex;
+use crate::base::error::ConfigError;
+use crate::base::sync::Mutex;
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
 use informer_core::time::{Duration, Time};
 use std::path::PathBuf;

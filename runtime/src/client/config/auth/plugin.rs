@@ -4,9 +4,9 @@
 //! takes longer than a request waits.
 
 use super::{Exec, Oidc, Secret, credential_error};
-use crate::error::ConfigError;
-use crate::guard;
-use crate::sync::{Mutex, Signal, thread};
+use crate::base::error::ConfigError;
+use crate::base::guard;
+use crate::base::sync::{Mutex, Signal, thread};
 use informer_core::credentials::{Decision, Refresh};
 use informer_core::time::Time;
 use rustls::sign::CertifiedKey;

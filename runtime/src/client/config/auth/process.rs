@@ -1,7 +1,7 @@
 //! Waits for a child process with a timeout, and captures a bounded amount of its output.
 
-use crate::config::MAX_CREDENTIAL_FILE;
-use crate::sync::Mutex;
+use crate::base::sync::Mutex;
+use crate::client::config::MAX_CREDENTIAL_FILE;
 use std::io::{self, Read};
 use std::process::{Child, ExitStatus};
 use std::sync::Arc;

@@ -1,6 +1,6 @@
 //! A string that is hidden from logs.
 
-use crate::sync::Arc;
+use crate::base::sync::Arc;
 use std::fmt;
 
 /// A token, password or private key: `Debug` and `Display` show `***`, and only [`expose`](Secret::expose) shows more.
@@ -8,7 +8,7 @@ use std::fmt;
 /// Clones share one allocation, which is not zeroed on drop.
 ///
 /// ```
-/// # use informer_runtime::config::Secret;
+/// # use informer_runtime::client::config::Secret;
 /// let secret = Secret::new("swordfish");
 /// assert_eq!(format!("{secret} {secret:?}"), "*** ***");
 /// assert_eq!(secret.expose(), "swordfish");

@@ -7,9 +7,9 @@
 mod schedules;
 
 use super::secret::Secret;
-use crate::config::file;
-use crate::error::{ConfigError, ConfigErrorKind};
-use crate::sync::{Arc, Mutex};
+use crate::base::error::{ConfigError, ConfigErrorKind};
+use crate::base::sync::{Arc, Mutex};
+use crate::client::config::file;
 use std::fmt;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -67,12 +67,12 @@ impl TokenSource {
 /// A token that can be replaced while informers run; clones share it.
 ///
 /// ```
-/// # use informer_runtime::config::{Config, TokenCell};
+/// # use informer_runtime::client::config::{Config, TokenCell};
 /// let cell = TokenCell::new("first");
 /// let config = Config::from_url("https://10.0.0.1")?.with_token_source(cell.clone());
 /// cell.set("second");
 /// assert_eq!(config.authorization(false)?.unwrap().expose(), "Bearer second");
-/// # Ok::<(), informer_runtime::config::ConfigError>(())
+/// # Ok::<(), informer_runtime::client::config::ConfigError>(())
 /// ```
 #[derive(Clone, Debug, Default)]
 pub struct TokenCell(Arc<Mutex<Option<Secret>>>);
@@ -197,7 +197,7 @@ impl fmt::Debug for TokenFile {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::scratch::Scratch;
+    use crate::client::config::scratch::Scratch;
 
     #[test]
     fn token_file_is_cached_for_one_minute() {

@@ -1,7 +1,7 @@
 //! Exec plugins, from the kubeconfig to the header. The plugins are shell scripts.
 
-use crate::config::scratch::Scratch;
-use crate::config::{Config, ConfigErrorKind};
+use crate::client::config::scratch::Scratch;
+use crate::client::config::{Config, ConfigErrorKind};
 use serde_json::{Value, json};
 use std::time::{Duration, Instant};
 

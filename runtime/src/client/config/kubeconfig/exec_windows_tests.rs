@@ -1,7 +1,7 @@
 //! Exec plugins that are batch files.
 
-use crate::config::Config;
-use crate::config::scratch::Scratch;
+use crate::client::config::Config;
+use crate::client::config::scratch::Scratch;
 use serde_json::json;
 
 /// Runs `command` with the folder `bin` as its PATH, and returns the header or the error.

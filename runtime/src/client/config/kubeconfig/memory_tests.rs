@@ -1,8 +1,8 @@
 //! Kubeconfigs that are passed as strings.
 
 use super::tests::{HTTPS, single};
-use crate::config::scratch::Scratch;
-use crate::config::{Config, ConfigErrorKind, MAX_KUBECONFIG};
+use crate::client::config::scratch::Scratch;
+use crate::client::config::{Config, ConfigErrorKind, MAX_KUBECONFIG};
 
 const EXEC: &str = "exec: {apiVersion: client.authentication.k8s.io/v1, command: plugin, args: [swordfish]}";
 const OIDC: &str = "auth-provider: {name: oidc, config: {id-token: swordfish}}";

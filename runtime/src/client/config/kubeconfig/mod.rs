@@ -18,7 +18,7 @@ mod trust;
 pub(crate) use trust::Trust;
 
 use super::{Config, file};
-use crate::error::{ConfigError, ConfigErrorKind};
+use crate::base::error::{ConfigError, ConfigErrorKind};
 use schema::{Cluster, Context, User, given};
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;

@@ -5,8 +5,8 @@
 
 use super::lock::WriteLock;
 use super::parse::{decode, parse};
-use crate::config::auth::{Oidc, OidcTokens};
-use crate::config::file;
+use crate::client::config::auth::{Oidc, OidcTokens};
+use crate::client::config::file;
 use std::fs::{self, File};
 use std::io::{self, Seek, SeekFrom, Write};
 use std::path::Path;

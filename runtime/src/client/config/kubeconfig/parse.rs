@@ -4,8 +4,8 @@
 //! the column and, if the line starts with a known field, its name.
 
 use super::schema::Document;
-use crate::config::file::MAX_KUBECONFIG;
-use crate::error::{ConfigError, ConfigErrorKind};
+use crate::base::error::{ConfigError, ConfigErrorKind};
+use crate::client::config::file::MAX_KUBECONFIG;
 use serde_saphyr::DuplicateKeyPolicy;
 
 /// The most keys and values of a YAML file. An entry takes over four bytes for each, so the file's size is the real limit.

@@ -1,13 +1,13 @@
 //! Turns the cluster and user of a context into a [`Config`].
 
 use super::schema::{AuthProvider, Cluster, Exec, User, given};
-use crate::config::auth::{self, InteractiveMode, Oidc, OidcState, Plugin, PluginKind};
-use crate::config::file::{self, absolute};
-use crate::config::{
+use crate::base::error::{ConfigError, ConfigErrorKind};
+use crate::base::sync::Mutex;
+use crate::client::config::auth::{self, InteractiveMode, Oidc, OidcState, Plugin, PluginKind};
+use crate::client::config::file::{self, absolute};
+use crate::client::config::{
     BasicAuth, Config, Endpoint, Impersonation, Scheme, Secret, TlsFiles, TlsSettings, TokenFile, TokenSource,
 };
-use crate::error::{ConfigError, ConfigErrorKind};
-use crate::sync::Mutex;
 use base64::{DecodeError, Engine};
 use serde_json::{Value, json};
 use std::path::Path;

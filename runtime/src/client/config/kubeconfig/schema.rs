@@ -1,7 +1,7 @@
 //! The fields of a kubeconfig. All are optional, because only the entries of the chosen context must be complete.
 
-use crate::config::Secret;
-use crate::config::auth::OidcTokens;
+use crate::client::config::Secret;
+use crate::client::config::auth::OidcTokens;
 use serde::Deserialize;
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
 use super::*;
-use crate::config::scratch::Scratch;
+use crate::client::config::scratch::Scratch;
 use std::error::Error;
 
 /// A kubeconfig of one context "ctx" (cluster "cl", user "me") with these fields.

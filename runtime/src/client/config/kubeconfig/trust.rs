@@ -2,8 +2,8 @@
 
 use super::resolve::parse_server;
 use super::schema::{Cluster, User};
-use crate::config::Scheme;
-use crate::error::{ConfigError, ConfigErrorKind};
+use crate::base::error::{ConfigError, ConfigErrorKind};
+use crate::client::config::Scheme;
 
 /// The origin of a kubeconfig, which limits what it may refer to.
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -1,24 +1,24 @@
-//! Shuttle tests of [`Aside`]: calls run one at a time, every caller gets a turn, and no result is older than its
+//! Shuttle tests of [`BlockingCalls`]: calls run one at a time, every caller gets a turn, and no result is older than its
 //! request.
 //!
 //! Each `detects_*` test plants a bug, and asserts that shuttle finds it as a failed assertion or a deadlock.
 
-use super::{Answered, Aside, Turn};
+use super::{Answered, BlockingCalls, Turn};
+use crate::base::sync::Arc;
+use crate::base::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use crate::schedules::{assert_finds_bug, check_sampled};
-use crate::sync::Arc;
-use crate::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use shuttle::thread::spawn;
 use std::time::{Duration, Instant};
 
 /// Runs `call` on three threads, each with its own turn.
 fn three_calls(call: fn(Turn, Instant, Arc<AtomicBool>)) {
     let by = Instant::now() + Duration::from_secs(3_600);
-    let aside = Arc::new(Aside::default());
+    let blocking_calls = Arc::new(BlockingCalls::default());
     let is_called = Arc::new(AtomicBool::new(false));
     let callers = [(); 3].map(|()| {
-        let aside = Arc::clone(&aside);
+        let blocking_calls = Arc::clone(&blocking_calls);
         let is_called = Arc::clone(&is_called);
-        spawn(move || call(aside.turn(by).unwrap(), by, is_called))
+        spawn(move || call(blocking_calls.turn(by).unwrap(), by, is_called))
     });
     callers.into_iter().for_each(|caller| caller.join().unwrap());
 }
@@ -49,16 +49,16 @@ fn detects_turn_released_without_notify() {
 /// Three threads each change the system's state and then query it.
 fn three_questions(ask: fn(Turn, &Answered<usize>, Instant, Arc<AtomicUsize>) -> usize) {
     let by = Instant::now() + Duration::from_secs(3_600);
-    let aside = Arc::new(Aside::default());
+    let blocking_calls = Arc::new(BlockingCalls::default());
     let answered = Arc::new(Answered::default());
     let state = Arc::new(AtomicUsize::new(0));
     let askers = [(); 3].map(|()| {
-        let aside = Arc::clone(&aside);
+        let blocking_calls = Arc::clone(&blocking_calls);
         let answered = Arc::clone(&answered);
         let state = Arc::clone(&state);
         spawn(move || {
             let least = state.fetch_add(1, Ordering::AcqRel) + 1;
-            let answer = ask(aside.turn(by).unwrap(), &answered, by, state);
+            let answer = ask(blocking_calls.turn(by).unwrap(), &answered, by, state);
             assert!(answer >= least, "the result predates the request");
         })
     });

@@ -1,21 +1,21 @@
-//! Shuttle tests of [`Link`]: the reader resumes whenever it may, and a cancel never shuts down a connection that will
+//! Shuttle tests of [`FlowControl`]: the reader resumes whenever it may, and a cancel never shuts down a connection that will
 //! be reused.
 //!
 //! Each `detects_*` test plants a bug, and asserts that shuttle finds it as a failed assertion or a deadlock.
 
-use super::{Link, MAX_UNTAKEN};
+use super::{FlowControl, MAX_UNTAKEN};
+use crate::base::sync::WaitGroup;
+use crate::base::sync::atomic::{AtomicBool, Ordering};
+use crate::base::sync::{Arc, Mutex, Signal};
 use crate::schedules::{assert_finds_bug, check_sampled};
-use crate::sync::Lives;
-use crate::sync::atomic::{AtomicBool, Ordering};
-use crate::sync::{Arc, Mutex, Signal};
 use shuttle::thread::spawn;
 
 /// A chunk of this size blocks the reader.
 const CHUNK: usize = MAX_UNTAKEN + 1;
 
 /// A reader sends three chunks to a driver, which calls `take` for each.
-fn three_chunks(take: fn(&Link<()>)) {
-    let link = Arc::new(Link::new(Arc::new(Lives::default()).enter(), None));
+fn three_chunks(take: fn(&FlowControl<()>)) {
+    let link = Arc::new(FlowControl::new(Arc::new(WaitGroup::default()).enter(), None));
     let inbox = Arc::new((Mutex::new(Vec::new()), Signal::new()));
     let reads = Arc::clone(&link);
     let fills = Arc::clone(&inbox);
@@ -65,8 +65,8 @@ fn detects_chunk_consumed_without_notify() {
 #[test]
 fn cancel_racing_with_response_end_does_not_shut_down_a_returned_connection() {
     check_sampled(|| {
-        let wait_group = Arc::new(Lives::default());
-        let link = Arc::new(Link::new(wait_group.enter(), None));
+        let wait_group = Arc::new(WaitGroup::default());
+        let link = Arc::new(FlowControl::new(wait_group.enter(), None));
         assert!(link.attach(()));
         let ended = Arc::new(AtomicBool::new(false));
         let reads = Arc::clone(&link);

@@ -1,6 +1,6 @@
 use super::*;
 use crate::Config;
-use crate::api::ApiRequest;
+use crate::client::api::ApiRequest;
 use informer_core::{Key, Resource};
 use proptest::collection::vec;
 use proptest::prelude::*;

@@ -3,8 +3,8 @@
 //! Each `detects_*` test plants a bug, and asserts that shuttle finds it as a failed assertion or a deadlock.
 
 use super::Idle;
+use crate::base::sync::Arc;
 use crate::schedules::{assert_finds_bug, check_exhaustive};
-use crate::sync::Arc;
 use shuttle::thread::spawn;
 
 #[test]

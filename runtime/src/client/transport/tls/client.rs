@@ -3,7 +3,7 @@
 use super::diagnose::EXTRA_ECDSA;
 use super::provider;
 use super::verify::{Trust, Verifier};
-use crate::config::{Config, ConfigError, ConfigErrorKind, HttpVersion, Secret, TlsSettings};
+use crate::client::config::{Config, ConfigError, ConfigErrorKind, HttpVersion, Secret, TlsSettings};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{ClientConfig, RootCertStore};
 use rustls_pki_types::pem::PemObject;

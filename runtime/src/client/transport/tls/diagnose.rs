@@ -39,7 +39,7 @@ pub(crate) fn is_certificate_error(error: &io::Error) -> bool {
 ///
 /// let error = std::io::Error::other(Error::AlertReceived(AlertDescription::CertificateExpired));
 /// assert_eq!(
-///     informer_runtime::transport::tls::explain(&error),
+///     informer_runtime::client::transport::tls::explain(&error),
 ///     "the server refused our client certificate: it has expired; have a new one issued"
 /// );
 /// ```

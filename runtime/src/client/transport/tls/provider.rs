@@ -15,7 +15,7 @@ mod key_exchange;
 mod record;
 mod signing;
 
-use crate::config::TlsSettings;
+use crate::client::config::TlsSettings;
 use hash::{SHA256, SHA384};
 use record::{AES_128_GCM, AES_256_GCM, CHACHA20_POLY1305};
 use ring::rand::{SecureRandom as _, SystemRandom};

@@ -12,13 +12,13 @@
 //! until the set is valid. No lock is held while files are read.
 //!
 //! ```
-//! use informer_runtime::config::{Config, HttpVersion};
-//! use informer_runtime::transport::tls::TlsSource;
+//! use informer_runtime::client::config::{Config, HttpVersion};
+//! use informer_runtime::client::transport::tls::TlsSource;
 //!
 //! let config = Config::from_url("https://10.0.0.1:6443")?.with_ca_file("/nonexistent/ca.crt");
 //! let error = TlsSource::new(&config, HttpVersion::Auto).unwrap_err().to_string();
 //! assert!(error.starts_with("server https://10.0.0.1:6443: certificate-authority: cannot read"), "{error}");
-//! # Ok::<(), informer_runtime::config::ConfigError>(())
+//! # Ok::<(), informer_runtime::client::config::ConfigError>(())
 //! ```
 
 #[cfg(all(test, shuttle))]
@@ -26,9 +26,11 @@ mod schedules;
 
 use super::client::{client_config, fail};
 use super::diagnose::explain;
-use crate::config::{Config, ConfigError, HttpVersion, MAX_CREDENTIAL_FILE, Secret, TlsFiles, TlsSettings, read_file};
-use crate::observe::tracing;
-use crate::sync::{Arc, Mutex};
+use crate::base::observe::tracing;
+use crate::base::sync::{Arc, Mutex};
+use crate::client::config::{
+    Config, ConfigError, HttpVersion, MAX_CREDENTIAL_FILE, Secret, TlsFiles, TlsSettings, read_file,
+};
 use std::error::Error;
 use std::fmt;
 use std::path::Path;

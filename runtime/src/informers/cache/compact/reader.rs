@@ -1,8 +1,8 @@
 //! [`Reader`]: checks that a projection can be read from a compact object.
 
 use super::packed::Packed;
-use crate::cache::projection::{describe, misspellings, unset_fields};
-use crate::observe::tracing::projection_is_suspect;
+use crate::base::observe::tracing::projection_is_suspect;
+use crate::informers::cache::projection::{describe, misspellings, unset_fields};
 use informer_core::__private::projection::FieldReport;
 use informer_core::object::DecodeError;
 use informer_core::{Key, LossyObjectMeta, Object, Resource};
@@ -42,7 +42,7 @@ impl Reader {
     }
 
     fn new<P: Object>() -> Reader {
-        crate::api::projection::remember(P::PROJECTION);
+        crate::client::api::projection::remember(P::PROJECTION);
         let name = type_name::<P>();
         let resource = P::resource();
         let report = P::PROJECTION.map(|projection| projection.check_fields(&resource));

@@ -4,11 +4,11 @@
 //! Each `detects_*` test plants a bug, and asserts that shuttle finds it as a failed assertion or a deadlock.
 
 use super::OwnWrites;
-use crate::error::Error;
-use crate::error::Why;
-use crate::informer::ForAdapters;
+use crate::base::error::Error;
+use crate::base::error::Why;
+use crate::base::sync::Arc;
+use crate::informers::informer::ForAdapters;
 use crate::schedules::{applied, assert_finds_bug, check_small_sample, manual_informer, object};
-use crate::sync::Arc;
 use informer_core::informer::manual::Change;
 use informer_core::lister::overlay::How;
 use informer_core::store::Seen;

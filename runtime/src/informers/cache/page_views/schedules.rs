@@ -4,10 +4,10 @@
 //! Each `detects_*` test plants a bug, and asserts that shuttle finds it as a failed assertion or a deadlock.
 
 use super::{Entry, ListScope, View};
-use crate::cache::lister::Lister;
-use crate::cache::pages::{Page, Pages};
+use crate::base::sync::Arc;
+use crate::informers::cache::lister::Lister;
+use crate::informers::cache::pages::{Page, Pages};
 use crate::schedules::{applied, assert_finds_bug, check_small_sample, manual_informer, object};
-use crate::sync::Arc;
 use informer_core::lister::Lister as CoreLister;
 use informer_core::selector::LabelSelector;
 use informer_core::store::Store;

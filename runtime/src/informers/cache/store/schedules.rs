@@ -3,9 +3,9 @@
 //! Each `detects_*` test plants a bug, and asserts that shuttle finds it as a failed assertion or a deadlock.
 
 use super::{MAX_IN_PLACE, SharedStore};
-use crate::error::Error;
+use crate::base::error::Error;
+use crate::base::sync::Arc;
 use crate::schedules::{assert_finds_bug, check_small_sample};
-use crate::sync::Arc;
 use informer_core::decode::NoGuard;
 use informer_core::fifo::InOrderQueue;
 use informer_core::store::{Commit, IndexDef, Store};

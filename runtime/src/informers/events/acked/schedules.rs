@@ -4,13 +4,13 @@
 //! Each `detects_*` test plants a bug, and asserts that shuttle finds it as a failed assertion or a deadlock.
 
 use super::{Item, ItemOptions, Items, NextItem};
-use crate::error::Refusal;
-use crate::factory::FactoryCore;
-use crate::handler::{HandlerOptions, Registration};
-use crate::informer::manual::Feeder;
+use crate::base::error::Refusal;
+use crate::base::sync::atomic::{AtomicBool, Ordering};
+use crate::base::sync::{Arc, Mutex};
+use crate::informers::factory::FactoryCore;
+use crate::informers::handler::{HandlerOptions, Registration};
+use crate::informers::informer::manual::Feeder;
 use crate::schedules::{applied, assert_finds_bug, check_small_sample, manual_informer, object};
-use crate::sync::atomic::{AtomicBool, Ordering};
-use crate::sync::{Arc, Mutex};
 use informer_core::controller::Verdict;
 use informer_core::informer::manual::Change;
 use informer_core::listener::Overflow;

@@ -5,14 +5,14 @@
 //!
 //! Each `detects_*` test plants a bug, and asserts that shuttle finds it as a failed assertion or a deadlock.
 
-use crate::error::Error;
-use crate::factory::FactoryCore;
-use crate::factory::refcount::{Leasable, Lease};
-use crate::informer::driver::{Drive, IoAction, IoEvent};
-use crate::informer::{ForAdapters, InformerHandle, InformerSpec};
+use crate::base::error::Error;
+use crate::base::sync::Arc;
+use crate::base::sync::atomic::Ordering;
+use crate::informers::factory::FactoryCore;
+use crate::informers::factory::refcount::{Leasable, Lease};
+use crate::informers::informer::driver::{Drive, IoAction, IoEvent};
+use crate::informers::informer::{ForAdapters, InformerHandle, InformerSpec};
 use crate::schedules::{assert_finds_bug, check_small_sample, factory};
-use crate::sync::Arc;
-use crate::sync::atomic::Ordering;
 use informer_core::time::Time;
 use informer_core::{DynamicObject, Resource};
 use shuttle::thread::spawn;

@@ -4,9 +4,9 @@
 //! Each `detects_*` test plants a bug, and asserts that shuttle finds it as a failed assertion or a deadlock.
 
 use super::tests::{heavy_list, list, widgets};
-use super::{DecodePool, Lives};
+use super::{DecodePool, WaitGroup};
+use crate::base::sync::Arc;
 use crate::schedules::{assert_finds_bug, check_small_sample};
-use crate::sync::Arc;
 use informer_core::DynamicObject;
 use informer_core::decode::Codec;
 use shuttle::thread::spawn;
@@ -15,7 +15,7 @@ use shuttle::thread::spawn;
 const OBJECTS: usize = 17;
 
 /// Waits until all pool threads have exited. It has no timeout, because deadlines never pass under shuttle.
-fn wait_for_exit(wait_group: &Lives) {
+fn wait_for_exit(wait_group: &WaitGroup) {
     loop {
         let seen = wait_group.signal().generation();
         if wait_group.count() == 0 {

@@ -274,7 +274,7 @@ fn lost_part_makes_join_panic_instead_of_hang() {
     let shared = shared_job(2);
     drop(ClaimedPart { shared: &shared, items: 1, part: None });
     drop(ClaimedPart { shared: &shared, items: 1, part: None });
-    let joined = crate::guard::call(|| shared.join().len());
+    let joined = crate::base::guard::call(|| shared.join().len());
     assert!(joined.unwrap_err().contains("has panicked outside of user code"));
 }
 
@@ -283,8 +283,8 @@ fn shared_job(objects: usize) -> SharedJob<()> {
     SharedJob {
         part: 1,
         job: probed(objects),
-        codec: Quiet::new(Codec::<DynamicObject>::new(widgets()).map(|_| Ok(()))),
-        indexers: Quiet::new(Store::new(7).indexers()),
+        codec: CatchDropPanic::new(Codec::<DynamicObject>::new(widgets()).map(|_| Ok(()))),
+        indexers: CatchDropPanic::new(Store::new(7).indexers()),
         next: AtomicUsize::new(0),
         replaced: vec![Mutex::default()],
         state: Mutex::new(Parts { decoded: 0, parts: Vec::new(), lost: false, abandoned: false }),

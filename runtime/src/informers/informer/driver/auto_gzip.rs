@@ -4,7 +4,7 @@
 //! plain stream. The driver takes `gzip` out of each streaming list, and the adapter puts it back if
 //! `transport/version_check.rs` allows.
 
-use crate::informer::FactoryShared;
+use crate::informers::informer::FactoryShared;
 use informer_core::reflector::ListStrategy;
 use informer_core::wire::{Request, RequestId, Verb};
 

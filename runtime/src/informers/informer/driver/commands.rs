@@ -4,8 +4,8 @@
 //! the shared state, and wakes the driver. The driver reads both before each event.
 
 use super::InformerDriver;
-use crate::informer::Command;
-use crate::sync::atomic::Ordering;
+use crate::base::sync::atomic::Ordering;
+use crate::informers::informer::Command;
 use informer_core::__private::informer::ControlInput;
 use informer_core::reflector::Phase;
 use informer_core::time::Time;

@@ -3,8 +3,8 @@
 //! The feeder's thread borrows the driver from the slot in `manual/driver.rs`, and commits its changes itself.
 
 use super::{InformerDriver, IoAction};
-use crate::error::Refusal;
-use crate::sync::Life;
+use crate::base::error::Refusal;
+use crate::base::sync::WaitGroupGuard;
 use informer_core::__private::informer::ControlInput;
 use informer_core::informer::manual::{Change, Fed};
 use informer_core::reflector::Phase;
@@ -83,7 +83,7 @@ impl InformerDriver {
     }
 
     /// Takes the wait-group guard. A feeder can keep the driver alive after a stop, which must not wait for it.
-    pub(crate) fn take_wait_guard(&mut self) -> Option<Life> {
+    pub(crate) fn take_wait_guard(&mut self) -> Option<WaitGroupGuard> {
         self.wait_guard.take()
     }
 }

@@ -7,10 +7,10 @@
 //! The state machine decides when a handler is attached. The handler then gets the store's contents as its initial
 //! state, and [`deliver`](Handlers::deliver) pushes each later commit to it.
 
-use crate::handler::{AnyChannel, Pushed};
-use crate::informer::InformerState;
-use crate::observe::Observed;
-use crate::sync::Arc;
+use crate::base::observe::Observed;
+use crate::base::sync::Arc;
+use crate::informers::handler::{AnyChannel, Pushed};
+use crate::informers::informer::InformerState;
 use informer_core::__private::informer::{AnyMachine, ControlInput};
 use informer_core::Key;
 use informer_core::informer::HandlerId;

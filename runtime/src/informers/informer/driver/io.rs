@@ -1,8 +1,8 @@
 //! [`Drive`]: the interface between an informer's driver and the adapter that performs its IO.
 
-use crate::informer::source::Source;
-use crate::informer::wakeups::WakerGuard;
-use crate::sync::Life;
+use crate::base::sync::WaitGroupGuard;
+use crate::informers::informer::source::Source;
+use crate::informers::informer::wakeups::WakerGuard;
 use informer_core::reflector::End;
 use informer_core::time::{Deadline, Time};
 use informer_core::wire::{Head, Request, RequestId};
@@ -18,7 +18,7 @@ pub trait Drive: Send {
     /// True if the informer has stopped and needs no driver any more.
     fn is_stopped(&self) -> bool;
     /// Returns a guard for a request's thread or task. A stop of the informer waits until it is dropped.
-    fn enter(&self) -> Option<Life> {
+    fn enter(&self) -> Option<WaitGroupGuard> {
         None
     }
     /// Frees what was kept for the next event. Call it before sleeping.

@@ -12,16 +12,16 @@
 
 use super::IoAction;
 use super::handlers::Handlers;
-use crate::cache::mutation_detector::{BETWEEN_SLICES, Detector, SLICE};
-use crate::clock::random_seed;
-use crate::guard::{Quiet, drop_each};
-use crate::handler::{AnyChannel, CommitInfo};
-use crate::informer::decode_pool::{KeptThreads, Weight};
-use crate::informer::machine::Machine;
-use crate::informer::reclaim::Reclaimer;
-use crate::informer::{InformerSpec, Inner};
-use crate::sync::Arc;
-use crate::sync::atomic::Ordering;
+use crate::base::clock::random_seed;
+use crate::base::guard::{CatchDropPanic, drop_each};
+use crate::base::sync::Arc;
+use crate::base::sync::atomic::Ordering;
+use crate::informers::cache::mutation_detector::{BETWEEN_SLICES, Detector, SLICE};
+use crate::informers::handler::{AnyChannel, CommitInfo};
+use crate::informers::informer::decode_pool::{KeptThreads, Weight};
+use crate::informers::informer::machine::Machine;
+use crate::informers::informer::reclaim::Reclaimer;
+use crate::informers::informer::{InformerSpec, Inner};
 use informer_core::__private::decode::{Filter, decode_as_parents, filter_mut, fresh_objects, value_bytes};
 use informer_core::__private::informer::{AnyMachine, ControlInput, changes_namespaces, left_out};
 use informer_core::__private::projection::decode_unchanged_again;
@@ -37,7 +37,7 @@ use std::any::Any;
 /// An informer's state machine, and what its objects pass through.
 pub(super) struct Pipeline<T> {
     machine: Machine<T>,
-    codec: Quiet<Codec<T>>,
+    codec: CatchDropPanic<Codec<T>>,
     /// The first list decodes the preloaded objects again even if their versions are unchanged. Their type may have
     /// gained fields, and a `Compact<T>` saves only the fields of `T`.
     distrusts_preloaded: bool,
@@ -50,7 +50,7 @@ pub(super) struct Pipeline<T> {
     /// Present from the first time that the cache is heavy.
     kept_threads: Option<KeptThreads>,
     /// The mutation detector, if the program has enabled it.
-    detector: Option<Quiet<Box<Detector<T>>>>,
+    detector: Option<CatchDropPanic<Box<Detector<T>>>>,
     delayed: Option<DelayedCommit<T>>,
 }
 
@@ -200,12 +200,12 @@ impl<T: Send + Sync + 'static> Pipeline<T> {
         Pipeline {
             machine: Machine::new(spec.config, seed, inner.namespaces.clone()),
             distrusts_preloaded,
-            codec: Quiet::new(spec.codec),
+            codec: CatchDropPanic::new(spec.codec),
             inner,
             reclaimer: Reclaimer::new(),
             uncommitted: 0,
             kept_threads: None,
-            detector: spec.mutations.map(|check| Quiet::new(Box::new(Detector::new(check)))),
+            detector: spec.mutations.map(|check| CatchDropPanic::new(Box::new(Detector::new(check)))),
             delayed: None,
         }
     }
@@ -243,10 +243,10 @@ impl<T: Send + Sync + 'static> Pipeline<T> {
         }
 
         // `probe` looks the items up in the store, so that unchanged objects are not decoded again. If an index is
-        // removed during the decode, `indexers` drops its function, and `Quiet` catches a panic of that drop.
+        // removed during the decode, `indexers` drops its function, and `CatchDropPanic` catches a panic of that drop.
         let (indexers, cached) = self.inner.store.read(|store| {
             job.probe(store);
-            (Quiet::new(store.indexers()), store.len())
+            (CatchDropPanic::new(store.indexers()), store.len())
         });
 
         let weight = Weight::of(cached.max(self.uncommitted), value_bytes(&self.codec));

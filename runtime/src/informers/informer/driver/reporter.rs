@@ -1,12 +1,12 @@
 //! [`Reporter`]: publishes an informer's notices, requests and backpressure to its status, its log and the observer.
 
 use super::handlers::Handlers;
-use crate::informer::{InformerState, Status};
-use crate::observe::Observed;
-use crate::observe::tracing::Span;
-use crate::observe::undecodable::{Entry, UndecodableLog};
-use crate::sync::Arc;
-use crate::sync::atomic::Ordering;
+use crate::base::observe::Observed;
+use crate::base::observe::tracing::Span;
+use crate::base::observe::undecodable::{Entry, UndecodableLog};
+use crate::base::sync::Arc;
+use crate::base::sync::atomic::Ordering;
+use crate::informers::informer::{InformerState, Status};
 use informer_core::__private::informer::AnyMachine;
 use informer_core::informer::Notice;
 use informer_core::reflector::Phase;

@@ -1,10 +1,10 @@
 //! [`Timekeeping`]: a driver's periodic timer, which detects a suspended machine and blocked handlers.
 //!
-//! One driver sets the timer for its whole factory. [`wakeups`](crate::informer::wakeups) chooses that *timekeeper*.
+//! One driver sets the timer for its whole factory. [`wakeups`](crate::informers::informer::wakeups) chooses that *timekeeper*.
 
-use crate::guard;
-use crate::informer::InformerState;
-use crate::informer::wakeups::TimerDuty;
+use crate::base::guard;
+use crate::informers::informer::InformerState;
+use crate::informers::informer::wakeups::TimerDuty;
 use informer_core::__private::informer::{AnyMachine, ControlInput};
 use informer_core::time::{Deadline, Duration, Time};
 

@@ -8,15 +8,15 @@
 //! A feeder blocks until the driver is free. The adapter may be an async task, so it does not block: it is woken when
 //! the driver is returned.
 
-use crate::error::Refusal;
-use crate::guard;
-use crate::guard::Quiet;
-use crate::guard::lock_order::{self, Held, Level, Section};
-use crate::informer::driver::{Drive, FeedKind, InformerDriver, IoAction, IoEvent};
-use crate::informer::wakeups::{DriverId, WakerGuard};
-use crate::informer::{FactoryShared, Inner, Status};
-use crate::sync::atomic::Ordering;
-use crate::sync::{Arc, Condvar, Life, Mutex};
+use crate::base::error::Refusal;
+use crate::base::guard;
+use crate::base::guard::CatchDropPanic;
+use crate::base::guard::lock_order::{self, Held, Level, Section};
+use crate::base::sync::atomic::Ordering;
+use crate::base::sync::{Arc, Condvar, Mutex, WaitGroupGuard};
+use crate::informers::informer::driver::{Drive, FeedKind, InformerDriver, IoAction, IoEvent};
+use crate::informers::informer::wakeups::{DriverId, WakerGuard};
+use crate::informers::informer::{FactoryShared, Inner, Status};
 use informer_core::fifo::COMMIT_EVENTS;
 use informer_core::informer::manual::{Change, Fed};
 use informer_core::time::Time;
@@ -224,7 +224,7 @@ impl Turn<'_> {
     pub(super) fn feed<T: Send + Sync + 'static>(&mut self, mut fed: Fed<T>, inner: &Inner<T>) {
         self.expects_more |= !fed.is_list() && fed.len() >= COMMIT_EVENTS;
         // If an index is removed meanwhile, this holds the last handle to the user's function.
-        let indexers = Quiet::new(inner.store.read(|store| {
+        let indexers = CatchDropPanic::new(inner.store.read(|store| {
             fed.probe(store);
             store.indexers()
         }));
@@ -258,7 +258,7 @@ pub(crate) struct ManualDrive {
     status: Arc<Status>,
     /// The event that could not be delivered because a feeder had the driver.
     deferred: Option<DeferredEvent>,
-    _wait_guard: Option<Life>,
+    _wait_guard: Option<WaitGroupGuard>,
 }
 
 /// An event from the adapter that waits until the driver is free.

@@ -3,15 +3,15 @@
 //! Each `detects_*` test plants a bug, and asserts that shuttle finds it as a failed assertion or a deadlock.
 
 use super::*;
-use crate::config::Config;
-use crate::factory::{FactoryCore, FactoryOptions};
-use crate::handler::{Deliveries, HandlerOptions, Lent};
-use crate::informer::ForAdapters;
-use crate::informer::driver::{IoAction, IoEvent};
-use crate::observe::Observed;
+use crate::base::observe::Observed;
+use crate::base::sync::OnceLock;
+use crate::base::sync::atomic::Ordering;
+use crate::client::config::Config;
+use crate::informers::factory::{FactoryCore, FactoryOptions};
+use crate::informers::handler::{BorrowedDelivery, Deliveries, HandlerOptions};
+use crate::informers::informer::ForAdapters;
+use crate::informers::informer::driver::{IoAction, IoEvent};
 use crate::schedules::{self, assert_finds_bug, check_small_sample};
-use crate::sync::OnceLock;
-use crate::sync::atomic::Ordering;
 use informer_core::Resource;
 use informer_core::informer::Notice;
 use informer_core::time::Time;
@@ -48,7 +48,7 @@ fn run_adapter(factory: &FactoryCore) {
 fn versions(mut deliveries: Deliveries<u32>) -> Vec<u32> {
     let mut versions = Vec::new();
     while let Some(delivery) = deliveries.next_blocking() {
-        if let Lent::Notification(notification) = delivery {
+        if let BorrowedDelivery::Notification(notification) = delivery {
             versions.push(**notification.object());
         }
     }
@@ -143,7 +143,7 @@ fn room_resolves_despite_concurrent_feeders() {
         let waiter = spawn(move || shuttle::future::block_on(waiter.room()));
         let mut delivered = 0;
         while delivered < 4 {
-            delivered += usize::from(matches!(deliveries.next_blocking(), Some(Lent::Notification(_))));
+            delivered += usize::from(matches!(deliveries.next_blocking(), Some(BorrowedDelivery::Notification(_))));
         }
         feeds.join().unwrap();
         waiter.join().unwrap();
@@ -205,7 +205,7 @@ fn feeding_index_function_and_indexing_observer_do_not_deadlock() {
         let work = |two: &Two, this: usize| match this {
             0 => {
                 let feeder = two[1].1.slot.clone();
-                let count = Arc::new(crate::sync::atomic::AtomicUsize::new(0));
+                let count = Arc::new(crate::base::sync::atomic::AtomicUsize::new(0));
                 let calls = Arc::clone(&count);
                 two[0].0.index("from a thread", move |n| {
                     assert!(matches!(feeder.wait(), Err(Refusal::Inside { .. })));

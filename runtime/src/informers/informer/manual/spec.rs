@@ -1,7 +1,7 @@
 //! [`FedSpec`]: the settings of a manually populated informer.
 
-use crate::cache::mutation_detector::MutationCheck;
-use crate::informer::InformerSpec;
+use crate::informers::cache::mutation_detector::MutationCheck;
+use crate::informers::informer::InformerSpec;
 use informer_core::decode::Codec;
 use informer_core::fifo::QueueKind;
 use informer_core::object::DecodeError;

@@ -1,7 +1,7 @@
 //! Encodes a source's results as an API server would, so that one reflector and one decoder serve both.
 
 use super::{SourceError, SourceEvent};
-use crate::transport::error::Fault;
+use crate::client::transport::error::Fault;
 use informer_core::Version;
 use informer_core::object::DecodeError;
 use informer_core::wire::Head;

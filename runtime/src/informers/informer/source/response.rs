@@ -2,10 +2,10 @@
 
 use super::ListerWatcher;
 use super::encode::{self, Response};
-use crate::error::Error;
-use crate::guard::Quiet;
-use crate::informer::spec::InformerSpec;
-use crate::sync::Arc;
+use crate::base::error::Error;
+use crate::base::guard::CatchDropPanic;
+use crate::base::sync::Arc;
+use crate::informers::informer::spec::InformerSpec;
 use informer_core::__private::informer::tune_for_custom_source;
 use informer_core::Version;
 use informer_core::reflector::ListStrategy;
@@ -38,7 +38,7 @@ pub enum Source {
 
 impl Source {
     pub fn from_blocking(source: impl ListerWatcher) -> Self {
-        let source = Quiet::new(source);
+        let source = CatchDropPanic::new(source);
         Source::Blocking(Arc::new(move |request| {
             let Some(since) = watch_version(request) else { return encode::list(source.list()) };
             let events = match source.watch(since) {
@@ -61,7 +61,7 @@ impl Source {
         fn ready((head, mut chunks): Response) -> AsyncResponse {
             (head, Box::new(move |_| Poll::Ready(chunks.next())))
         }
-        let source = Arc::new(Quiet::new(source));
+        let source = Arc::new(CatchDropPanic::new(source));
         Source::Async(Arc::new(move |request| {
             let source = Arc::clone(&source);
             let since = watch_version(request);

@@ -3,10 +3,10 @@
 //! Each `detects_*` test plants a bug, and asserts that shuttle finds it as a failed assertion or a deadlock.
 
 use super::{Inner, Why};
-use crate::error::Error;
-use crate::informer::{ForAdapters, InformerHandle, InformerSpec};
+use crate::base::error::Error;
+use crate::base::sync::Arc;
+use crate::informers::informer::{ForAdapters, InformerHandle, InformerSpec};
 use crate::schedules::{assert_finds_bug, check_sampled, factory};
-use crate::sync::Arc;
 use informer_core::fifo::InOrderQueue;
 use informer_core::store::Commit;
 use informer_core::wire::ItemKind;

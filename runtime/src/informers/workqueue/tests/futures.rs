@@ -1,7 +1,8 @@
 //! Which futures of `get_async` are woken, and what becomes of the key of `work_async`. The tests poll by hand.
 
 use super::*;
-use crate::sync::atomic::{AtomicUsize, Ordering::SeqCst};
+use crate::base::sync::atomic::AtomicUsize;
+use crate::base::sync::atomic::Ordering::SeqCst;
 use std::future::{pending, ready};
 use std::panic::resume_unwind;
 use std::pin::Pin;

@@ -2,7 +2,7 @@
 
 use std::error::Error;
 
-/// An error that [`WorkQueue::work`](crate::workqueue::WorkQueue::work) can log with its sources.
+/// An error that [`WorkQueue::work`](crate::informers::workqueue::WorkQueue::work) can log with its sources.
 ///
 /// It is implemented for all that converts into a `Box<dyn Error>`, such as each error type, a `String` and an
 /// `anyhow::Error`. `Via` only keeps the implementations apart, and is inferred.

@@ -10,8 +10,8 @@ mod task;
 pub use error::WorkError;
 
 use super::{RateLimiter, WorkItem, WorkQueue};
-use crate::guard::{catch, drop_catching_panic};
-use crate::observe::tracing::{FailedAttempt, attempt_failed};
+use crate::base::guard::{catch, drop_catching_panic};
+use crate::base::observe::tracing::{FailedAttempt, attempt_failed};
 use informer_core::__private::errors::describe_with_sources;
 use informer_core::__private::queue::{AttemptEnd, end_attempt};
 use std::fmt::Debug;
@@ -33,7 +33,7 @@ impl<K: Clone + Eq + Hash + Debug> WorkQueue<K> {
     /// A closure that does not get its error type from another function must name it, as here:
     ///
     /// ```
-    /// # use informer_runtime::exports as informer_tokio;
+    /// # use informer_runtime::adapters::exports as informer_tokio;
     /// use informer_tokio::queues::WorkQueue;
     ///
     /// let queue = WorkQueue::new();
@@ -53,7 +53,7 @@ impl<K: Clone + Eq + Hash + Debug> WorkQueue<K> {
     }
 
     /// Not generic in the user's function, so that the loop is compiled once for each key type.
-    fn run_worker(&self, attempt: &mut dyn FnMut(&K) -> Outcome) {
+    fn run_worker(&self, attempt: &mut dyn FnMut(&K) -> WorkResult) {
         while let Some(item) = self.get() {
             item.report(attempt(&item));
         }
@@ -61,7 +61,7 @@ impl<K: Clone + Eq + Hash + Debug> WorkQueue<K> {
 }
 
 /// The result of the user's function, without its error type.
-type Outcome = Result<(), Failure>;
+type WorkResult = Result<(), Failure>;
 
 /// Why an attempt has failed. The texts are not escaped.
 enum Failure {
@@ -70,7 +70,7 @@ enum Failure {
 }
 
 /// `result` is as [`catch`] returns it. Converting, printing and dropping the error runs user code too.
-fn outcome_of<E: WorkError<Via>, Via>(result: Result<Result<(), E>, String>) -> Outcome {
+fn outcome_of<E: WorkError<Via>, Via>(result: Result<Result<(), E>, String>) -> WorkResult {
     let Err(error) = result.map_err(Failure::Panic)? else { return Ok(()) };
     let error = catch(|| error.into_boxed()).map_err(Failure::Panic)?;
     let text = catch(|| describe_with_sources(&*error));
@@ -80,7 +80,7 @@ fn outcome_of<E: WorkError<Via>, Via>(result: Result<Result<(), E>, String>) -> 
 
 impl<K: Clone + Eq + Hash + Debug> WorkItem<K> {
     /// Forgets the key, or logs the failure and sets the retry. The key stays in flight, so a drain waits for the log.
-    fn report(&self, outcome: Outcome) {
+    fn report(&self, outcome: WorkResult) {
         let Err(failure) = outcome else {
             self.end(AttemptEnd::Succeeded);
             return;

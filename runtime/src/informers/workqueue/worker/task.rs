@@ -1,8 +1,8 @@
 //! [`WorkQueue::work_async`]: the worker loop as a future, for any executor.
 
-use super::{Failure, Outcome, WorkError, outcome_of};
-use crate::guard::catch;
-use crate::workqueue::{WorkItem, WorkQueue};
+use super::{Failure, WorkError, WorkResult, outcome_of};
+use crate::base::guard::catch;
+use crate::informers::workqueue::{WorkItem, WorkQueue};
 use informer_core::__private::queue::AttemptEnd;
 use std::fmt::Debug;
 use std::future::poll_fn;
@@ -20,7 +20,7 @@ impl<K: Clone + Eq + Hash + Debug> WorkQueue<K> {
     /// holds after the shutdown too, so a [drain](Self::drain_async) then needs a newly started worker.
     ///
     /// ```
-    /// # use informer_runtime::exports as informer_tokio;
+    /// # use informer_runtime::adapters::exports as informer_tokio;
     /// # mod tokio { pub fn spawn(_: impl Future<Output = ()> + Send + 'static) {} }
     /// use informer_tokio::{DynamicObject, Key, Lister, queues::WorkQueue};
     ///
@@ -95,7 +95,7 @@ impl<K: Clone + Eq + Hash + Debug, Fut> Attempt<K, Fut> {
         Poll::Ready(())
     }
 
-    fn drop_future(&mut self) -> Outcome {
+    fn drop_future(&mut self) -> WorkResult {
         catch(|| drop(self.future.take())).map_err(Failure::Panic)
     }
 }

@@ -1,34 +1,34 @@
 //! [`Settings`]: the part of a controller's builder that does not depend on the primary type, and so is compiled once.
 
-use crate::clock::random_seed;
-use crate::controller::caches::SourceCaches;
-use crate::controller::needs::Declared;
-use crate::controller::related::Related;
-use crate::controller::relists::Relists;
-use crate::controller::rollout::Connect;
-use crate::controller::running::{ControllerCore, Selection};
-use crate::controller::shared::ControllerShared;
-use crate::controller::source::{self, Attached};
-use crate::controller::source_context::SourceContext;
-use crate::controller::startup::{SourceHandler, SourceMonitor};
-use crate::controller::state::ControllerState;
-use crate::controller::trigger::Trigger;
-use crate::controller::workers::MAX_WORKERS;
-use crate::factory::{FactoryCore, Stoppable};
-use crate::guard::Quiet;
-use crate::handler::HandlerLoop;
-use crate::informer::demand::Demand;
-use crate::informer::{AnyCache, InformerHandle, InformerSpec};
-use crate::observe::Observed;
-use crate::reconcile::claims::Claims;
-use crate::reconcile::fleet::Fleet;
-use crate::reconcile::kinds::{ChildKind, child_kind};
-use crate::reconcile::pace::DiagnosisPace;
-use crate::reconcile::read_source::{ReadSource, Stamp};
-use crate::reconcile::state::OperatorState;
-use crate::sync::atomic::{AtomicBool, AtomicU64};
-use crate::sync::{Arc, Mutex, OnceLock, Signal};
-use crate::workqueue::RateLimiter;
+use crate::base::clock::random_seed;
+use crate::base::guard::CatchDropPanic;
+use crate::base::observe::Observed;
+use crate::base::sync::atomic::{AtomicBool, AtomicU64};
+use crate::base::sync::{Arc, Mutex, OnceLock, Signal};
+use crate::informers::factory::{FactoryCore, Stoppable};
+use crate::informers::handler::HandlerLoop;
+use crate::informers::informer::demand::Demand;
+use crate::informers::informer::{AnyCache, InformerHandle, InformerSpec};
+use crate::informers::workqueue::RateLimiter;
+use crate::operators::controller::caches::SourceCaches;
+use crate::operators::controller::needs::Declared;
+use crate::operators::controller::related::Related;
+use crate::operators::controller::relists::Relists;
+use crate::operators::controller::rollout::Connect;
+use crate::operators::controller::running::{ControllerCore, Selection};
+use crate::operators::controller::shared::ControllerShared;
+use crate::operators::controller::source::{self, Attached};
+use crate::operators::controller::source_context::SourceContext;
+use crate::operators::controller::startup::{SourceHandler, SourceMonitor};
+use crate::operators::controller::state::ControllerState;
+use crate::operators::controller::trigger::Trigger;
+use crate::operators::controller::workers::MAX_WORKERS;
+use crate::operators::reconcile::claims::Claims;
+use crate::operators::reconcile::fleet::Fleet;
+use crate::operators::reconcile::kinds::{ChildKind, child_kind};
+use crate::operators::reconcile::pace::DiagnosisPace;
+use crate::operators::reconcile::read_source::{ReadSource, Stamp};
+use crate::operators::reconcile::state::OperatorState;
 use informer_core::__private::children::can_be_child;
 use informer_core::__private::controller::{Admission, Concurrency};
 use informer_core::__private::readiness::ReadinessRule;
@@ -67,7 +67,7 @@ pub(super) struct Settings {
     pub(super) connect: Option<Connect>,
     pub(super) event_source: Option<Arc<str>>,
     #[cfg(feature = "metrics")]
-    pub(super) parent_health: Option<crate::reconcile::parent_health::ParentHealth>,
+    pub(super) parent_health: Option<crate::operators::reconcile::parent_health::ParentHealth>,
     /// All sources except the primary one.
     sources: Vec<PlannedSource>,
     child_kinds: Vec<ChildKind>,
@@ -228,7 +228,7 @@ impl Settings {
             source_names: sources.iter().map(|source| source.trigger_name.clone()).collect(),
             selection,
             adapter: OnceLock::new(),
-            limiter: Quiet::new(self.limiter),
+            limiter: CatchDropPanic::new(self.limiter),
             is_for_kube: self.is_for_kube,
             shared: Arc::new(shared),
             fresh: Arc::clone(&factory.fresh),
@@ -237,7 +237,7 @@ impl Settings {
             expectation,
             halted: Arc::clone(&factory.halted),
             registry: Arc::downgrade(factory.registry()),
-            lives: Arc::clone(factory.lives()),
+            wait_group: Arc::clone(factory.wait_group()),
             workers: workers.max(1),
             server: Arc::clone(&parent_cache.shared().server),
             deadline: self.deadline,

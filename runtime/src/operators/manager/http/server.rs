@@ -1,7 +1,7 @@
 //! [`Server`]: sockets and threads around the HTTP/1.1 server of `ureq-proto`. Each connection serves one request.
 
-use crate::sync::atomic::{AtomicBool, Ordering};
-use crate::sync::{Arc, Weak};
+use crate::base::sync::atomic::{AtomicBool, Ordering};
+use crate::base::sync::{Arc, Weak};
 use http::{Method, Response, StatusCode, header};
 use socket2::{Domain, Socket, Type};
 use std::collections::VecDeque;
@@ -41,7 +41,7 @@ impl Content {
 }
 
 /// Listens until it is dropped.
-pub(in crate::manager) struct Server {
+pub(in crate::operators::manager) struct Server {
     address: SocketAddr,
     closing: Arc<AtomicBool>,
     acceptor: Option<JoinHandle<()>>,

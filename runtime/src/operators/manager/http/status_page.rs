@@ -1,13 +1,13 @@
 //! The status page: why an object is, or is not, being reconciled.
 
-use crate::controller::rollout::RolloutStatus;
-use crate::controller::{ControllerCore, ControllerStatus, KeyProblem};
-use crate::informer::InformerHealth;
-use crate::manager::handle::ManagerHandle;
-use crate::manager::task::{RunWhen, Task, TaskState};
-use crate::metrics::families::errors;
-use crate::sharding::ShardStatus;
-use crate::sync::Arc;
+use crate::base::sync::Arc;
+use crate::informers::informer::InformerHealth;
+use crate::operators::controller::rollout::RolloutStatus;
+use crate::operators::controller::{ControllerCore, ControllerStatus, KeyProblem};
+use crate::operators::manager::handle::ManagerHandle;
+use crate::operators::manager::task::{RunWhen, Task, TaskState};
+use crate::operators::metrics::families::errors;
+use crate::operators::sharding::ShardStatus;
 use informer_core::Key;
 use std::fmt::Display;
 use std::time::{Duration, Instant};

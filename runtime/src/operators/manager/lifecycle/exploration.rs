@@ -1,7 +1,7 @@
 //! What the explorer of `informer-testkit` needs from a manager.
 
 use super::{ManagerCore, ManagerError, ManagerHandle, StopReason};
-use crate::testing::AnyFactory;
+use crate::operators::testing::AnyFactory;
 use informer_core::Key;
 use informer_core::leader::Timing;
 use std::time::Duration;

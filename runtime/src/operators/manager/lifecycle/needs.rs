@@ -1,12 +1,12 @@
 //! Where a manager's start, its plan and `Manager::check` use its needs.
 
 use super::{ManagerCore, ManagerError};
-use crate::api::plan_log::PlanLog;
-use crate::guard;
-use crate::leader::LEASES;
-use crate::leader::host::Host;
-use crate::manager::needs::{NeedsCheck, inspect};
-use crate::sync::Arc;
+use crate::base::guard;
+use crate::base::sync::Arc;
+use crate::client::api::plan_log::PlanLog;
+use crate::operators::leader::LEASES;
+use crate::operators::leader::host::Host;
+use crate::operators::manager::needs::{NeedsCheck, inspect};
 use informer_core::__private::needs::{Findings, Needs, Severity};
 use informer_core::Escaped;
 use informer_core::operator::{CheckReport, Need};

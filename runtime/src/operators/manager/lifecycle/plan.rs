@@ -1,17 +1,17 @@
 //! Implements `Manager::plan`: the phases of a run, with one pass over the parents in place of the election.
 
 use super::{ManagerCore, ManagerStep, POLL_INTERVAL};
-use crate::api::plan_log::{PlanLog, PlanSwitch};
-use crate::controller::{Barrier, ControllerCore, SyncLimits, missing_kind_code, record_if_missing};
-use crate::error::Error;
-use crate::factory::FactoryCore;
-use crate::informer::{AnyCache, Round};
-use crate::leader::host::Host;
-use crate::manager::exit::{ManagerError, StopReason};
-use crate::manager::progress::ProgressLine;
-use crate::sharding::{ManagedFactory, ShardGroup};
-use crate::sync::atomic::{AtomicBool, Ordering};
-use crate::sync::{Arc, deadline};
+use crate::base::error::Error;
+use crate::base::sync::atomic::{AtomicBool, Ordering};
+use crate::base::sync::{Arc, deadline};
+use crate::client::api::plan_log::{PlanLog, PlanSwitch};
+use crate::informers::factory::FactoryCore;
+use crate::informers::informer::{AnyCache, Round};
+use crate::operators::controller::{Barrier, ControllerCore, SyncLimits, missing_kind_code, record_if_missing};
+use crate::operators::leader::host::Host;
+use crate::operators::manager::exit::{ManagerError, StopReason};
+use crate::operators::manager::progress::ProgressLine;
+use crate::operators::sharding::{ManagedFactory, ShardGroup};
 use informer_core::controller::Plan;
 use std::mem;
 use std::time::{Duration, Instant};
@@ -163,7 +163,7 @@ impl Planning {
         for shard in &self.shards {
             shard.request_stop();
         }
-        self.shards.retain(|shard| shard.core().lives().count() > 0);
+        self.shards.retain(|shard| shard.core().wait_group().count() > 0);
     }
 
     pub(super) fn shards(&self) -> &[Arc<dyn ManagedFactory>] {

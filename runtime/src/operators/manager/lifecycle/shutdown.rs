@@ -28,12 +28,12 @@
 //! the later ones fail too. A drain's `LeaderWork` gets that minimum only if a leader task is running.
 
 use super::{ManagerCore, ManagerPhase, ManagerStep, POLL_INTERVAL};
-use crate::guard;
-use crate::manager::exit::{ManagerError, StopReason};
-use crate::manager::task::RunWhen;
-use crate::sharding::ShardGroup;
-use crate::sync::atomic::Ordering;
-use crate::sync::{Arc, deadline};
+use crate::base::guard;
+use crate::base::sync::atomic::Ordering;
+use crate::base::sync::{Arc, deadline};
+use crate::operators::manager::exit::{ManagerError, StopReason};
+use crate::operators::manager::task::RunWhen;
+use crate::operators::sharding::ShardGroup;
 use informer_core::__private::leader::{ABORT_TIMEOUT, Activity, TermAction};
 use informer_core::leader::Input;
 use std::mem;
@@ -226,7 +226,7 @@ impl ManagerCore {
 
     /// True if no thread or task of the factory or of a shard is left.
     fn have_factories_stopped(&self) -> bool {
-        self.handle.factory().lives().count() == 0 && self.handle.0.shards.lock().is_empty()
+        self.handle.factory().wait_group().count() == 0 && self.handle.0.shards.lock().is_empty()
     }
 
     fn have_elections_ended(&self) -> bool {

@@ -10,11 +10,11 @@
 //! manager aborts, which `shutdown` carries out. The core's `Term` makes these decisions.
 
 use super::ManagerCore;
-use crate::controller::Barrier;
-use crate::guard;
-use crate::informer::Round;
-use crate::manager::exit::ManagerError;
-use crate::manager::task::RunWhen;
+use crate::base::guard;
+use crate::informers::informer::Round;
+use crate::operators::controller::Barrier;
+use crate::operators::manager::exit::ManagerError;
+use crate::operators::manager::task::RunWhen;
 use informer_core::__private::leader::{Activity, TermAction};
 use informer_core::Escaped;
 use informer_core::leader::Input;

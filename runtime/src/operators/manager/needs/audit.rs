@@ -2,9 +2,9 @@
 //!
 //! It also logs a 403, because the reconciler may drop that error.
 
-use crate::api::RequestReport;
-use crate::guard;
-use crate::sync::{Mutex, OnceLock};
+use crate::base::guard;
+use crate::base::sync::{Mutex, OnceLock};
+use crate::client::api::RequestReport;
 use informer_core::__private::needs::{Access, Needs, Permission, Severity};
 use informer_core::Escaped;
 use std::collections::{BTreeMap, BTreeSet};

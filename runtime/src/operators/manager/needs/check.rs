@@ -9,11 +9,11 @@
 //! not respond, the earlier errors stay.
 
 use super::inspection::{Inspected, explain, inspect};
-use crate::guard;
-use crate::leader::host::Host;
-use crate::manager::handle::ManagerHandle;
-use crate::sync::atomic::{AtomicBool, Ordering};
-use crate::sync::{Arc, Mutex, Signal};
+use crate::base::guard;
+use crate::base::sync::atomic::{AtomicBool, Ordering};
+use crate::base::sync::{Arc, Mutex, Signal};
+use crate::operators::leader::host::Host;
+use crate::operators::manager::handle::ManagerHandle;
 use informer_core::__private::needs::{Access, Findings, KindUse, Severity, Usage};
 use informer_core::Escaped;
 use std::collections::BTreeSet;

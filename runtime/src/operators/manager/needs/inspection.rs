@@ -1,8 +1,8 @@
 //! [`inspect`]: asks the server about permissions and CRDs, with requests that every authenticated user may send.
 
-use crate::api::Operation;
-use crate::error::Error;
-use crate::leader::host::Host;
+use crate::base::error::Error;
+use crate::client::api::Operation;
+use crate::operators::leader::host::Host;
 use informer_core::__private::needs::{
     Access, Differences, ExpectedVersion, Findings, Needs, Permission, RulesReview, Served, Severity, Suspect, Usage,
 };

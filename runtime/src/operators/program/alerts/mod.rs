@@ -4,7 +4,7 @@
 //! of the scrape job. Each rule has `labels: {…}` on one line.
 //! promtool tests them with `alerts.test.yaml` in `examples/deploy/prometheus` and `webhook/tests`.
 
-use crate::manager::task::BoxError;
+use crate::operators::manager::task::BoxError;
 use serde_json::{Value, json};
 
 const API_VERSION: &str = "monitoring.coreos.com/v1";

@@ -8,7 +8,7 @@
 //! Lease shows whether a trial came that close.
 
 use informer_controller_sides::{NAMESPACE, Result};
-use informer_tokio::Registration;
+use informer_tokio::handlers::Registration;
 use informer_tokio::prelude::*;
 use serde_json::Value;
 use std::sync::{Arc, Mutex};

@@ -3,9 +3,9 @@
 //! Each `detects_*` test plants a bug, and asserts that shuttle finds it as a failed assertion or a deadlock.
 
 use super::{CachedToken, ConfigError, Secret, TokenFile};
-use crate::config::scratch::Scratch;
+use crate::base::sync::Arc;
+use crate::client::config::scratch::Scratch;
 use crate::schedules::{assert_finds_bug, check_small_sample};
-use crate::sync::Arc;
 use shuttle::thread::{spawn, yield_now};
 use std::time::Instant;
 

@@ -4,10 +4,10 @@
 //! Each `detects_*` test plants a bug, and asserts that shuttle finds it as a failed assertion or a deadlock.
 
 use super::{Stamps, TlsSource, client_config, fail};
-use crate::config::{Config, ConfigError, HttpVersion};
+use crate::base::sync::Arc;
+use crate::base::sync::atomic::{AtomicBool, Ordering};
+use crate::client::config::{Config, ConfigError, HttpVersion};
 use crate::schedules::{assert_finds_bug, check_small_sample};
-use crate::sync::Arc;
-use crate::sync::atomic::{AtomicBool, Ordering};
 use rustls::ClientConfig;
 use shuttle::thread::{spawn, yield_now};
 

@@ -12,6 +12,20 @@
 //! - A ConfigMap with the label `hub.example.com/copy` is copied to the same namespace of every member.
 //!
 //! The value `false` acts like a missing label.
+//!
+//! A member needs a namespace of the same name, in which the kubeconfig's user may `list`, `watch`, `create`, `update`
+//! and `delete` ConfigMaps. The kubeconfig must have its credentials inline. Anyone who may create a Secret in the
+//! hub's namespace can receive every copy.
+//!
+//! A copy has the original's name, `data` and `binaryData`. The hub recognizes its copies by a label with the uid of
+//! its namespace, and by the annotation `hub.example.com/copy-name`. It leaves other ConfigMaps alone, including clones
+//! of a copy, and its old copies after its namespace was created again.
+//!
+//! - If an original is deleted or loses its label, the hub deletes the copies, once its own server has confirmed that.
+//!   Deleting the hub's namespace deletes the originals too.
+//! - If the hub's etcd is restored, the hub deletes the copies of originals that are newer than the backup.
+//! - If a Secret is deleted, the hub leaves that cluster, and the copies stay there.
+//! - If a Secret's kubeconfig changes, the hub joins again. If it is invalid, `hub_member_up` is 0.
 
 #[path = "hub/copies.rs"]
 mod copies;

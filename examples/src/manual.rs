@@ -26,7 +26,6 @@ page!(runtimes, "runtimes.md");
 page!(controllers, "controllers.md");
 page!(optional_kinds, "optional-kinds.md");
 page!(workqueue, "workqueue.md");
-page!(older_forms, "older-forms.md");
 page!(informers, "informers.md");
 page!(indexes, "indexes.md");
 page!(life_of_an_event, "life-of-an-event.md");

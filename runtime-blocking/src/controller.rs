@@ -86,7 +86,7 @@ impl<T: Object> Controller<T> {
 ///
 /// These start a reconciler that receives a key, and prunes and writes its status by itself. For new code, use
 /// [`reconcile`](Self::reconcile), unless the reconciler must run for keys that have no object. See
-/// [Older forms](crate::manual::older_forms).
+/// [Controllers](crate::manual::controllers#a-reconciler-that-takes-a-key).
 impl<T: Object> Controller<T> {
     /// Starts a reconciler of the older form, which receives a key. For new code, use [`reconcile`](Self::reconcile).
     ///

@@ -116,6 +116,17 @@ use std::time::Duration;
 ///
 /// Runs with one cause are one finding, which quotes no value of a Secret. `report.inapplicable` lists the faults that did not
 /// happen, or whose steps need the controller to have acted in between.
+///
+/// # Invariants and external state
+///
+/// Only your invariants see state outside the cluster, such as buckets. To check it:
+///
+/// 1. Write a fake of the external system. Keep it outside the operator, so that it survives a simulated crash.
+/// 2. Clear the fake in `.before_each_run(..)`.
+/// 3. Add a rule with `.invariant(name, check)`, such as "each bucket has a parent".
+///
+/// The rule must hold after every write. The server waits while `check` runs, so `check` sees the objects and your fake
+/// at the same instant.
 #[must_use = "call `run`"]
 pub struct Explorer<F> {
     workload: Workload<F>,

@@ -20,6 +20,55 @@ use tokio::time::timeout;
 const CHECK_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Adds the method [`webhooks`](Self::webhooks) to the `Operator` of each adapter.
+///
+/// # Running outside a cluster
+///
+/// The command `webhooks` runs the webhook server. `--listen` sets its address, and `--cert-dir` the folder of
+/// `tls.crt` and `tls.key`.
+///
+/// The command `run` starts the controllers, and serves no webhooks. So before you use `run` on your own machine with a
+/// CRD that has a converter, install the webhook server in the cluster.
+///
+/// The manifests always point the API server at the Service in the cluster. To have a local API server call your
+/// functions, use `install` in a test.
+///
+/// In a program that uses `Operator::main_with`, the commands and flags for webhooks work, but `--help` does not list
+/// them.
+///
+/// # Limits of the server
+///
+/// These limits are fixed. The server has four paths: for validators, mutators, Pod mutators and converters. A slow
+/// function on one path therefore does not starve the others.
+///
+/// - A request's body can have 7 MiB for admission, and 256 MiB for conversion. A larger one gets 413.
+/// - The body must arrive within 5 s for admission, and 20 s for conversion. A slower one gets 408.
+/// - An object can be nested 127 levels deep. An object to convert can have 3 MiB, without its `managedFields`.
+/// - A request's functions have 8 s for admission, and 25 s for conversion.
+/// - A path runs 64 calls at once, and further calls wait. If 32 calls hang on one path, the liveness probe fails.
+/// - A path keeps 256 MiB of bodies in memory, and further requests get 503.
+/// - The server takes 4,096 connections, and closes a connection after 100 idle seconds.
+/// - After SIGTERM it serves for 15 s more, because the API server keeps using its open connections.
+///
+/// # What messages reveal
+///
+/// An object can hold secrets, so the library's own messages and log lines quote none of its values. They can contain
+/// names:
+///
+/// - A refusal can name the object, a key of one of its maps, or another object that your function has tried to read.
+/// - The refusal of a mutator's edit of a list names a field, which can be a map's key. This refusal is also logged.
+///
+/// # Metrics
+///
+/// - `controller_runtime_webhook_requests_total` (`webhook`, `code`): Requests by path and HTTP status. An error that
+///   your function returns has the status 200, and so has a failed conversion. A request that its caller cancels is not
+///   counted.
+/// - `controller_runtime_webhook_latency_seconds` (`webhook`): Histogram of the time to respond.
+/// - `informer_webhook_certificate_expiration_timestamp_seconds`: When the certificate in use expires.
+/// - `informer_webhook_certificate_lifetime_seconds`: The whole period for which that certificate is valid.
+///
+/// # Certificates
+///
+/// The server reads `tls.crt` and `tls.key` every 5 s. If they do not match, it keeps the last pair that did.
 pub trait WithWebhooks: AnyOperator {
     /// Gives the operator's program the command `webhooks`, and adds their objects to its manifests.
     ///

@@ -117,6 +117,12 @@ impl Webhooks {
     /// So a mutator can append items, remove the last ones, and edit them in place. A new item with the name and position
     /// of an earlier one counts as an edit of that one. A set's items can change their positions with any edit. Moving an
     /// object with unknown fields to another field is refused too.
+    ///
+    /// A write to the subresource `scale` calls no mutator, because it can change nothing but the count.
+    ///
+    /// A default that a mutator computes has no field owner, so it stays when the user edits or applies the object
+    /// again. A default inside an atomic list is different, because each apply replaces the whole list. Even an
+    /// unchanged apply then calls the mutator, and fails while the webhook server is down.
     pub fn mutate<T: Object + Serialize>(
         self,
         mutate: impl Fn(&mut T, &Review<T>) -> Result<(), BoxError> + Send + Sync + 'static,
@@ -199,6 +205,12 @@ impl Webhooks {
     ///   that the server cannot convert. Without it, a rollback to that server fails every read that needs the converter.
     /// - With the guard, admission refuses an object that some served version cannot hold. Without it, only these versions
     ///   count: the request's, the storage version, that of the converter's type, and the one that kubectl prefers.
+    ///
+    /// If the guard's first read of a CRD fails, the server becomes ready without the check, and logs a warning. If a
+    /// later read fails, it stays unready.
+    ///
+    /// The guard checks only a CRD that has a conversion webhook. Without one, an older server becomes ready, although
+    /// its validator refuses every write in a version that it does not know.
     #[doc(alias = "guard_versions")]
     pub fn without_version_guard(mut self) -> Self {
         self.is_unguarded = true;

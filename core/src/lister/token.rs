@@ -6,6 +6,10 @@
 //!
 //! Tokens are untrusted input: whatever one contains, the page comes from the requested list. The checksum detects
 //! truncation and typing errors, but does not authenticate the token.
+//!
+//! It is a stored format, without padding and with big-endian numbers. The format is `1`. The checksum is the low 32
+//! bits of the 64-bit FNV-1a hash of the remaining bytes. The list is a hash of the collection, namespace and label
+//! selector, so a token for another list is rejected. The key is in UTF-8.
 
 use crate::fnv::fnv1a;
 use crate::selector::LabelSelector;
@@ -52,6 +56,11 @@ impl ListId {
 /// The position after a page: its last key, its list and its snapshot.
 ///
 /// `Display` and `FromStr` convert it to and from a string of letters, digits, `-` and `_`.
+///
+/// A token has at most 2,048 characters, and is rejected by any list other than the one that it came from.
+///
+/// It is neither signed nor encrypted. Its holder can read the last key of the page, and can forge another position. A
+/// forged token cannot reach objects outside the list that your code queries.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct PageToken {
     list: ListId,

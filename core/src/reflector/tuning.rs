@@ -71,6 +71,10 @@ pub struct Tuning {
     /// - 20 informers of a factory may probe at once, or up to 40 if the further ones have newer versions. The others
     ///   wait 70 s or more. One informer that finds a restore makes all of them list, so this delay matters if the
     ///   kind of a waiting informer has a store of its own, and no other store was restored.
+    ///
+    /// After refused connections or 5xx responses for 5 s or more, the probe comes 1 s after the reconnect, unless the
+    /// last failed request timed out. Behind a proxy that retries, the informer may see no failure at all, and the
+    /// probe then waits for this whole duration.
     pub version_probe: Duration,
     /// If the wall clock gains this much on the monotonic clock, the machine was suspended and the watch is reopened.
     /// Default: 5 s, more than a usual clock correction.

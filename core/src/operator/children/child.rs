@@ -151,6 +151,9 @@ impl Child {
     /// name that parent, the library lists the parents' resource instead, once for all such children of the namespace.
     ///
     /// See the example on [`Child`].
+    ///
+    /// Kubernetes never deletes this child, so the library checks that the server has the parent before it creates the
+    /// child. A restore of etcd can have removed a parent that is still cached.
     #[doc(alias = "retain", alias = "orphan")]
     pub fn outlive_parent(mut self) -> Self {
         self.options.outlive_parent = true;
@@ -165,6 +168,34 @@ impl Child {
     ///
     /// Declare the kind with `manages_kind`. The call fails if the object is missing, or another field manager owns a field with
     /// another value. It does not wait for a rollout, and the object does not count for `Ready`.
+    ///
+    /// The object can be in the parent's namespace, be cluster-scoped, or be the parent itself. A cluster-scoped parent
+    /// can also name an object in any watched namespace. Several parents can set fields on one object. If you have no
+    /// children of its kind, you can `waive` the permissions `create` and `delete`.
+    ///
+    /// State each value as the server stores it, such as `1Gi` and not `1024Mi`. Otherwise the value always looks
+    /// changed, and each reconcile sends an apply.
+    ///
+    /// After a conflict, none of your fields is written. These cases count as a conflict too:
+    ///
+    /// - Someone has edited your field, or a backup tool has restored it, and you state another value.
+    /// - You add an item to an atomic list, such as a RoleBinding's `subjects`. The whole list is one field.
+    /// - Two of your parents state the same field, and one changes its value. So let one parent own each field.
+    ///
+    /// If the reconciler ignores that error and completes, the fields are still withdrawn from each object that it has
+    /// not tried to apply. That lets two parents swap objects, whose applies conflict until the old fields are gone.
+    /// After the failure of an ordinary child, nothing is withdrawn in that child's namespace.
+    ///
+    /// The server can refuse a withdrawal:
+    ///
+    /// - A built-in kind may never allow removing the field, as with a Pod's `activeDeadlineSeconds`. The field then
+    ///   stays, and the library records the warning Event `FieldsAbandoned`.
+    /// - Any other refusal may be temporary, so the reconcile fails and is retried. Examples are a CRD's validation
+    ///   rule, and a volume that is still mounted. A deleted parent stays until the withdrawal succeeds, and its
+    ///   `Ready` names the refusal. To let the parent go and leave the fields, remove the finalizer.
+    ///
+    /// After a rollback to a release of your operator that has no shared fields, the fields stay. That release must
+    /// still declare or retire the finalizer, or the parents can never be deleted.
     pub fn shared(mut self) -> Self {
         self.options.shared = true;
         self

@@ -11,9 +11,32 @@ use serde_json::{Value, json};
 const JSON_VERSION: u32 = 1;
 
 impl Plan {
-    /// The plan as one line of JSON. The manual's page "Stored formats" describes its members.
+    /// The plan as one line of JSON.
     ///
     /// Its member `version` is 1. Later releases may add members without changing that.
+    ///
+    /// # Members
+    ///
+    /// - `version`: 1.
+    /// - `complete`: false if any entry has a reason in `incomplete`.
+    /// - `summary`: the counts `parents`, `create`, `change`, `recreate`, `delete`, `restart` and `stop`.
+    /// - `summary.restart`: the number of workloads that restart, without the deleted workloads.
+    /// - `summary.stop`: the number of workloads that stop.
+    /// - `entries[].parent`: `group`, `kind`, `namespace` and `name`; null for what belongs to no parent.
+    /// - `entries[].held`: true if the annotation `informer-rollout=hold` keeps the parent at its old revision.
+    /// - `entries[].paused`: true if the parent's reconciler is paused.
+    /// - `entries[].changes[].object`: the changed object, in the form of `parent`.
+    /// - `entries[].changes[].action`: `create`, `change`, `recreate` or `delete`.
+    /// - `entries[].changes[].fields`: the fields that change.
+    /// - `entries[].changes[].restart`: null, `now`, `onDelete`, `paused` or `partitioned`.
+    /// - `entries[].changes[].stop`: true if the change deletes a workload and stops its Pods. `restart` is then null,
+    ///   so check both.
+    /// - `entries[].changes[].images[]`: `container`, `old` and `new`; null for an image that does not exist.
+    /// - `entries[].changes[].replicas`: `old` and `new`, of which one can be null; null if the count does not change.
+    /// - `entries[].changes[].warnings[]`: the warnings of the API server and the library, as text for people. Field
+    ///   values are removed from the server's warnings, because they may be secret.
+    /// - `entries[].statuses[]`: `object` and `fields`.
+    /// - `entries[].incomplete[]`: the reasons, as text for people.
     pub fn to_json(&self) -> String {
         let mut summary =
             json!({"parents": self.parents, "restart": self.count_restarted(), "stop": self.count_stopped()});

@@ -96,6 +96,24 @@ const PERIODS_PER_TIMEOUT: u64 = 16;
 /// of any other input shows only if it alters the child that waits. An edit that was taken back counts as withheld too,
 /// and so does a new label on an input. The edit of a child is noticed only from the parent's first reconcile in the
 /// rollout on.
+///
+/// # The condition `RolledOut`
+///
+/// A parent is *admitted* when its turn comes. The condition has these fields:
+///
+/// - `reason`: `Complete`, `Waiting`, `Held`, `Progressing`, `Repairing` or `Released`. An unknown reason counts as
+///   `Progressing`.
+/// - `status`: `True` for `Complete`, `False` for `Waiting` and `Held`, and otherwise `Unknown`.
+/// - `message`: the last completed revision, or `none`. Until the reason is `Complete`, the operator's revision
+///   follows, as in `1.0.0 -> 2.0.0`.
+/// - `observedGeneration`: the generation that was last admitted. A higher one means that the spec was edited.
+/// - `lastTransitionTime`: the last change of `status`, or the last admission to another revision.
+///
+/// The last completed revision is `none` in two cases:
+///
+/// - The parent is older than the controller's first rollout.
+/// - The parent's turn has ended early, for example because the reconciler has paused the parent or skipped a child.
+///   Its children may then be of either revision.
 #[doc(alias = "canary", alias = "upgrade")]
 #[derive(Clone, Debug)]
 #[must_use = "pass it to `Controller::rollout`"]

@@ -36,6 +36,16 @@ macro_rules! controller_methods {
                 /// # Panics
                 ///
                 /// Where [`Factory::informer`](crate::Factory::informer) does.
+                ///
+                /// # What is cached
+                ///
+                /// The cache has the objects that have an owner of the parents' kind, that have shared fields, or
+                /// that this library has applied and no other kind controls.
+                ///
+                /// You may also need all objects of a managed kind, such as every Secret. An informer that you request
+                /// yourself is not limited to children. Request it before the operator starts to run. If you request it
+                /// later, the library must list the kind again. Until the informer's `has_synced()` is true, a
+                /// reconcile that reads it writes nothing and is retried.
                 #[doc(alias = "Owns", alias = "children")]
                 #[must_use]
                 #[track_caller]
@@ -160,6 +170,10 @@ macro_rules! controller_methods {
                 ///
                 /// After a change of a Pod or custom resource whose status names no generation, a verdict of ready or failed
                 /// counts once that status is newer than the change, or after 10 s.
+                ///
+                /// Readiness can also start one child after another. Apply the first child, and call `readiness()` on
+                /// the result. If that child is not ready, return `End::waiting`; otherwise apply the next. Do not wait
+                /// like that for a volume claim, because some claims are not bound until a Pod uses them.
                 #[must_use]
                 pub fn ready_when(
                     mut self,
@@ -367,6 +381,21 @@ macro_rules! controller_methods {
                 /// [Controllers](crate::manual::controllers).
                 ///
                 /// Workers beyond the first four start on demand and end when they are idle, so a high limit costs nothing at rest.
+                ///
+                /// # Choosing a value
+                ///
+                /// The backlog has the keys of the initial list and of resyncs, and the retries of reconciles that
+                /// failed after they had waited over half a second for their own API server. It gets every eighth turn.
+                /// A parent leaves the backlog when someone edits it, or edits an object that it reads. After a
+                /// failover, an edit waits behind the parents that changed while the new leader was a standby.
+                ///
+                /// Without `workers`, the log warns once an hour if over 64 reconciles run, or if over 24 have each
+                /// waited a second for the API server.
+                ///
+                /// If a webhook cannot handle 16 requests within its timeout, set half of what it handles in that time.
+                /// If the API server gives the operator's priority level 16 requests at once or fewer, set less than
+                /// that number, or give the Lease a FlowSchema. Otherwise writes that hang can block the renewal of the
+                /// Lease.
                 #[doc(alias = "MaxConcurrentReconciles", alias = "concurrency")]
                 #[must_use]
                 pub fn workers(mut self, workers: usize) -> Self {
@@ -710,7 +739,7 @@ macro_rules! async_controller {
         ///
         /// These start a reconciler that receives a key, and prunes and writes its status by itself. For new code, use
         /// [`reconcile`](Self::reconcile), unless the reconciler must run for keys that have no object. See
-        /// [Older forms](crate::manual::older_forms).
+        /// [Controllers](crate::manual::controllers#a-reconciler-that-takes-a-key).
         impl<T: Object> Controller<T> {
             /// Starts a reconciler of the older form, which receives a key. For new code, use [`reconcile`](Self::reconcile).
             ///

@@ -179,6 +179,10 @@ macro_rules! manager {
             /// The client that was passed to [`new`](Self::new), and every clone of it, **never writes again**, even after
             /// this has returned. Connect a new client to run a manager afterwards.
             ///
+            /// To test an upgrade with the test kit, run the old version, and then plan the new one. Give the plan a
+            /// client of its own, because that client never writes again. A plan on the simulator can differ from a
+            /// real one, because the simulator lacks some default values.
+            ///
             /// # What runs
             ///
             /// | Part of the operator | In a plan |

@@ -144,6 +144,16 @@ macro_rules! __reconciler {
             ///
             /// [`set_status`](crate::ContextExt::set_status) describes the requests, and what happens with two writers of one field
             /// or a new API version of the parent.
+            ///
+            /// # Limits of the status
+            ///
+            /// In two cases, the reconciler sees a reported value that is only in memory: the parent was deleted since,
+            /// or the server rejects the status as invalid and the spec was edited since. That one edit also covers
+            /// what is reported after it, until a write succeeds.
+            ///
+            /// Two parents that read each other run each other without end if each reports the current time, or an
+            /// error with a request id. That loop is not slowed down. It gets a warning if both parents are in the same
+            /// shard, or the controller has no shards.
             #[must_use = "return it to `Operator::controller`"]
             pub struct Reconciler<T> {
                 controller: Controller<T>,
@@ -163,6 +173,17 @@ macro_rules! __reconciler {
                 /// # Panics
                 ///
                 /// If the controller has a finalizer already.
+                ///
+                /// # After a restore of etcd
+                ///
+                /// A restore can undo the deletion of a parent. So the library reads the parent from the server, and
+                /// stops if it is alive: before it starts the cleanup, and before it deletes the parent's children or
+                /// withdraws its shared fields. If that second read fails, the cleanup is retried. If it fails in the
+                /// last attempt, past a `cleanup_deadline`, shared fields are withdrawn anyway, or they would stay for
+                /// ever.
+                ///
+                /// A cleanup that was already running may still remove the finalizer, which the next reconcile adds
+                /// again.
                 #[doc(alias = "AddFinalizer", alias = "cleanup")]
                 #[track_caller]
                 pub fn finalizer<$($Fut: Future<Output = Result<End, ReconcileError>> + Send + 'static)?>(
@@ -204,6 +225,22 @@ macro_rules! __reconciler {
                 ///
                 /// Only the group and plural of `U` count. For a kind that you manage as `DynamicObject`, name it with
                 /// `impl_object!` on a struct that has only `metadata`.
+                ///
+                /// # Children that Pods read
+                ///
+                /// By default, an unwanted ConfigMap, Secret or ServiceAccount stays while any of these is true:
+                ///
+                /// - One of the parent's workloads is not ready, or is still being pruned.
+                /// - A Pod of one of those workloads needs it in order to start.
+                /// - A Pod that keeps an older template refers to it in a volume, a variable or a pull secret, even as
+                ///   optional. Examples are a Pod behind a StatefulSet's `partition`, and a Pod of a CronJob's running
+                ///   Job.
+                /// - A child that holds data is left over, because that data may need it.
+                /// - It is required by a custom resource, or by a workload that is scaled to zero, which only stays for
+                ///   `.keep()`. The parent can still be ready, and a rollout does not wait for this.
+                /// - Any other workload's current template still requires it, even if you no longer apply that workload
+                ///   and it only stays for `.keep()`. Waiting cannot help in this last case, so `Ready` is false with
+                ///   `LeftoverChild`. Apply the child again, or correct the template.
                 pub fn may_prune<U: Object>(mut self) -> Self {
                     const { assert!(!U::DYNAMIC, "this type has no resource of its own") };
                     let resource: Resource = U::resource();
@@ -256,6 +293,10 @@ macro_rules! __reconciler {
 
                 /// Renames the condition `Ready`, for a second controller of the same parents, or for a kind that is not yours. That
                 /// also leaves `status.observedGeneration` to the main controller.
+                ///
+                /// On another operator's kind, first check that the CRD declares `conditions` as a list with the key
+                /// `type` (`x-kubernetes-list-map-keys`). Otherwise the whole list belongs to its last writer. After
+                /// your write, the other operator's applies would fail with a conflict, unless it forces them.
                 pub fn condition_type(mut self, name: &str) -> Self {
                     self.policy.ready_type = Some(name.into());
                     self.policy.owns_condition = true;

@@ -158,6 +158,18 @@ macro_rules! __manager_tasks {
             /// restarts the container. It is called like a [readiness check](Self::add_readiness_check).
             ///
             /// It must also pass on a standby and before the caches have synced.
+            ///
+            /// To avoid needless restarts, it must pass during an outage of the API server too.
+            ///
+            /// `/healthz` also fails in these cases:
+            ///
+            /// - The manager has failed.
+            /// - The check `runtime` fails: the async runtime has not run a new task for 15 s, usually because a
+            ///   reconciler blocks its only thread.
+            /// - A controller has stopped because one of its informers was stopped.
+            /// - A `Reconciler` without a `workers` setting has started all of its 512 workers, and each is 30 s past
+            ///   its deadline.
+            /// - The API server rejects credentials that the process reads only at its start.
             #[doc(alias = "AddHealthzCheck")]
             pub fn add_liveness_check(
                 &self,

@@ -32,6 +32,9 @@ pub struct FactoryOptions {
     ///
     /// A cache with 1,000 objects of a type of at least 1 KiB, such as whole Pods, also decodes its updates on these
     /// threads, so that the process does not grow. They then stay until the last such informer stops.
+    ///
+    /// A decode thread has 16 MiB of stack, or a larger `RUST_MIN_STACK`. An idle one ends after 2 s, unless a large
+    /// cache uses it.
     pub decode_threads: Option<usize>,
     /// Replaces the system's wall clock, for tests of a suspended machine. A reading that panics is skipped.
     pub wall_clock: Option<WallClock>,
@@ -85,6 +88,29 @@ impl FactoryOptions {
     ///
     /// A controller still waits for a source that was declared before its start, and a key for its writes in a
     /// multi-namespace informer. A manager's own factory ignores this option.
+    ///
+    /// Without this option, a key that has written to a failed cluster is held until that cluster returns. A new leader
+    /// then recognizes other clusters by their URLs, so it takes a member with the hub's URL for the hub itself. If
+    /// that member's cache cannot catch up, nothing is reconciled, and the process exits after `sync_timeout`.
+    ///
+    /// At a failover, the wait is half of `sync_timeout` if that is less than 10 s. A multi-namespace informer can
+    /// count as readable after it, while a forbidden namespace is stale.
+    ///
+    /// If you stop a member's factory before you remove its source, the controller stops too, and an operator's
+    /// `/healthz` fails. To show that the stop was intended, call `stop` on that controller or on the informer of its
+    /// own kind. Starting another controller of the same name also clears the failure.
+    ///
+    /// # One controller for all members
+    ///
+    /// Serving all members in one reconcile suits a hub that reports on all of them in one status. A silent member then
+    /// delays the others: each write to it occupies a worker until the client's timeout, and then holds its key until
+    /// the cache is marked as behind. So give the controller more `workers`, and skip a member whose informer has a
+    /// `degraded_since()`. Unlike `is_readable()`, that check does not make the key run again, so return `End::waiting`
+    /// or `requeue_after`.
+    ///
+    /// `Operator::controller` does not return its `RunningController`. So join and leave at the start of each reconcile
+    /// and cleanup, with `cx.controller()`: read the Secrets from an informer, and compare them with the members that
+    /// you keep behind a mutex.
     #[must_use]
     pub fn member_cluster(self) -> Self {
         FactoryOptions { is_member: true, ..self }

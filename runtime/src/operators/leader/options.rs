@@ -29,6 +29,29 @@ use std::time::Duration;
 ///
 /// Wall clocks may differ by any amount. With the default timing, one replica's clock may also run up to 1.5 times as fast as
 /// another's.
+///
+/// # Caches that a new leader skips
+///
+/// A new leader waits for the informers of its manager, and for its controllers' sources, to catch up with the server.
+/// It waits 10 s for the following caches, and then skips them with a warning:
+///
+/// - A source in another cluster, which means that its factory has `member_cluster()` or another server URL. A
+///   controller that was built with this source keeps waiting. If the source was added to a running controller, that
+///   controller goes on.
+/// - An informer that is not a source, and whose API is unavailable. Either its API version was removed, or its
+///   aggregated API server responds with 503. All controllers go on.
+///
+/// If a reconcile reads a skipped cache that has not caught up yet, its writes are refused, and it is retried. A
+/// reconciler can check `is_readable()` first.
+///
+/// A leader task has no such protection, so it must call `catch_up` before it deletes anything. To lower that risk,
+/// leader tasks wait longer for a cache that gets 503 or whose cluster is merely slow, and a warning names the cache.
+/// The tasks start anyway in these cases:
+///
+/// - `sync_timeout` has passed.
+/// - The cluster was removed, or refuses the first list.
+/// - The cluster's requests have failed for 10 s. If the cluster is silent, that is known only when a second request
+///   has timed out.
 #[derive(Clone, Debug)]
 #[must_use]
 #[doc(alias = "LeaderElectionConfig", alias = "LeaseLock")]

@@ -118,7 +118,46 @@ impl ManagerOptions {
     /// write the status, it also does not start to lead. A later 401 or 403 makes it check that request's permission again.
     /// It logs each problem and checks again, at least every 10 s, and the [sync timeout](Self::sync_timeout) does not run meanwhile.
     /// A 403 of an API call is logged once for each verb and resource, with the declaration to add if there is none.
-    /// In the test kit, a request that no declaration covers fails the test. `docs/deployment.md` has the rules.
+    /// In the test kit, a request that no declaration covers fails the test.
+    ///
+    /// # At the start
+    ///
+    /// - A replica that lacks a verb may lead if its caches sync, but it lets other replicas go first.
+    /// - If `patch` on the parents' status is denied in all watched namespaces, it does not lead, except with
+    ///   `independent_controllers`.
+    /// - A CRD is outdated if it lacks a field, type, enum value or subresource that `Operator::crd` has. A CRD from a
+    ///   later release is accepted.
+    /// - If some watched namespaces have no Role, the replica is ready with warnings, because they may have been
+    ///   deleted.
+    /// - If the check cannot be carried out, the replica logs that and becomes ready. After server errors, it first
+    ///   retries for at least 5 s.
+    /// - A sharded replica whose check fails takes shards only if no other replica is in its group. So if the check
+    ///   fails on all replicas, the first one runs every shard. A replica that has joined keeps its shards. With
+    ///   `independent_controllers`, each replica joins whatever its check finds.
+    ///
+    /// # Verbs that some parents need
+    ///
+    /// These verbs only cause a warning at the start, unless they are declared for a direct call:
+    ///
+    /// - `get` on children and fetched kinds, to read an object that is not cached
+    /// - The writes of an optional kind
+    /// - `patch` on the parent, for the library's records, if the controller has children but no finalizer or rollout
+    ///
+    /// If a reconcile fails for lack of one, the replica stops being ready until the verb is granted or no parent needs
+    /// it. One tenant's missing Role should not affect the others, so the replica stays ready if another namespace
+    /// grants the verb. It checks the namespace where the verb last worked, and up to 16 namespaces that have parents
+    /// or children.
+    ///
+    /// # A permission that is lost later
+    ///
+    /// The replica keeps its Lease if it can. A waived verb does not count.
+    ///
+    /// - If the verb is missing in every namespace for which it is declared, the replica is not ready until it is
+    ///   granted.
+    /// - If the verb is granted somewhere, the cause is a quota, a policy or one tenant's Role, and the replica stays
+    ///   ready.
+    /// - If the credentials are rejected, the replica is not ready. Those from a token file or a plugin are refreshed
+    ///   while it runs. With any others, `/healthz` fails too, so that a restart reads them again.
     #[doc(alias = "rbac", alias = "preflight")]
     pub fn check_needs(mut self, enabled: bool) -> Self {
         self.checks_needs = enabled;
@@ -181,6 +220,8 @@ impl ManagerOptions {
     ///
     /// Otherwise a second signal ends the process at once. So does a first one that arrives after `run` or `plan` has
     /// ended, unless your own handler is known. It is known only on Linux, if it was installed before the first manager ran.
+    ///
+    /// No write to a socket raises SIGPIPE, whatever this option says.
     #[doc(alias = "SetupSignalHandler", alias = "shutdown_on_signal")]
     pub fn handle_signals(mut self, enabled: bool) -> Self {
         self.handle_signals = enabled;

@@ -6,7 +6,7 @@
 //! cargo run --example bare_core
 //! ```
 //!
-//! `docs/core.md` lists what a driver must do for each input and output.
+//! The rustdoc of `Input` and `Output` says what a driver must do for each variant.
 
 use informer_core::controller::{Controller, ControllerConfig, Keys, Mapper, Verdict, itself};
 use informer_core::decode::{Codec, NoGuard};
@@ -306,20 +306,6 @@ mod tests {
     #[test]
     fn survives_outages_before_and_after_the_sync() {
         main().unwrap();
-    }
-
-    #[test]
-    fn manual_has_a_row_for_every_input_and_output() {
-        for name in ["pub enum Input<", "pub enum Output<"] {
-            let (_, source) = include_str!("../core/src/informer/io.rs").split_once(name).unwrap();
-            let lines = source.lines().take_while(|line| *line != "}").filter_map(|line| line.strip_prefix("    "));
-            let variants = Vec::from_iter(lines.filter(|line| line.starts_with(char::is_uppercase)));
-            assert!(!variants.is_empty());
-            for variant in variants {
-                let variant = variant.split([' ', '(', ',']).next().unwrap();
-                assert!(include_str!("../docs/core.md").contains(&format!("\n| `{variant}` |")), "{variant}");
-            }
-        }
     }
 
     #[test]

@@ -1,4 +1,7 @@
 //! `-o changes`: the view for people, with the time, the changed fields and their writers.
+//!
+//! The output fits 80 columns, and obeys `NO_COLOR`. It shows at most 100 fields of an update, 100 lines of a field,
+//! and 400 characters of a value.
 
 mod compare;
 mod entries;

@@ -35,6 +35,14 @@ use tower::{BoxError, Layer, Service};
 ///
 /// Of retries in a lower layer, this one sees only the last response. The metrics then count one request, and
 /// `read_own_writes` misses a write that got a 504, was applied anyway, and got a 409 when it was retried.
+/// Set `default_retry = false` in kube's `Config` if that matters.
+///
+/// A write on another task than a reconciler's own, even one that it has spawned, does not count for `read_own_writes`.
+/// A write to another server URL than the given client's is fenced, but not measured or tracked. A dry-run delete looks
+/// like a real one, so its key waits until the cache has caught up.
+///
+/// If a library such as kubert builds the `kube::Client`, wrap that client's `send` in `tower::service_fn`, and pass
+/// the layered service to `kube::Client::new`.
 #[derive(Clone)]
 pub struct FenceLayer(Arc<ExternalClient>);
 

@@ -13,6 +13,9 @@ use std::sync::Arc;
 ///
 /// [`adapt_kube!`](crate::adapt_kube) creates informers of this type. With `METADATA_ONLY`, they download only metadata, and
 /// `K` is a `PartialObjectMeta`.
+///
+/// It shares its `Arc<K>` with the reconciler, and keeps a second copy of the labels, annotations and owners. It reads
+/// protobuf only with `protobuf_spec` in place of `spec`, and the feature `protobuf`.
 // It must not implement `Clone`. Otherwise `start_kube` could not infer whether a closure takes it or the `K`.
 pub struct KubeObject<K, const METADATA_ONLY: bool = false>(Foreign<K>);
 

@@ -98,6 +98,45 @@ const MAX_UNCHUNKED: usize = 2048;
 /// Every served version of a CRD can be read, watched and written. As with the conversion strategy `None`, only `apiVersion`
 /// changes: a field that the storage version does not declare is lost. `Server::hold_watches` holds only the version that it is
 /// given.
+///
+/// # Rare differences from a real server
+///
+/// The manual's page "The simulator" has the common ones.
+///
+/// - Only `replicas`, the initial status, and the common defaults of Deployments, Services, Secrets and Namespaces are
+///   set. An apply or `fieldValidation=Strict` rejects an unknown field of a built-in kind.
+/// - A HorizontalPodAutoscaler in `autoscaling/v1` shows the CPU utilization metric, without the annotations for other
+///   metrics. A write in that version keeps the other metrics.
+/// - An alpha or beta version gets 404 until you add it with `Server::register`.
+/// - A Namespace's `spec.finalizers` are ignored.
+/// - An object is collected even if the version in its owner reference is not served. A foreground deletion never ends
+///   if the owners block each other.
+/// - A stored object gets a default that was added to its CRD at the next change of the top-level field that contains
+///   it.
+/// - After a field is removed from a CRD, reads lack it, but a running informer keeps it.
+/// - A request body may have 3 MiB and 128 levels of nesting. An object above etcd's limit of 1.5 MiB gets 500. The
+///   size of a built-in object is estimated from below, so one that is just above the limit may be stored.
+///
+/// # Validation
+///
+/// The simulator validates just these parts of a built-in object:
+///
+/// - metadata, and the types of fields;
+/// - the fields of an Event in `events.k8s.io`;
+/// - the duration of a Lease, and the count in a write to `scale`;
+/// - the 1 MiB of data in a ConfigMap or Secret;
+/// - duplicate port names;
+/// - fields that exclude each other in a Pod, a Pod template or an update strategy;
+/// - the common immutable fields, such as those of Jobs, StatefulSets, Pods, claims and role bindings;
+/// - in the test kit, quantities, and a Pod template's labels, selector, restart policy, names, images, ports and
+///   mounts.
+///
+/// The simulator skips a CEL rule, and warns, in these cases:
+///
+/// - The feature `cel` is off, as in `informer serve`.
+/// - Its evaluation fails with an error.
+/// - It uses `.?`, `type`, a URL function or a macro with two variables.
+/// - It is longer than 4,096 bytes.
 #[derive(Debug)]
 pub struct Server {
     config: Config,

@@ -4,6 +4,11 @@
 //! `data`, and the manager that patched `data` still owns it. Only the time of Helm's entry shows the write.
 //!
 //! An unchanged entry does not rule out a write: times have whole seconds, and an entry for `scale` may have none.
+//!
+//! An entry counts as changed if it is new, has another time, or has gained a field. Losing a field does not count,
+//! because anyone's write can take a field away.
+//!
+//! A write to `scale` does not own `replicas` if it has set them to 0, which a `Scale` omits, or if nobody owned them.
 
 use serde_json::Value;
 

@@ -99,12 +99,11 @@ fn client_go_outcomes() -> PathBuf {
     }
 }
 
-/// The first column of the tables of differences in docs/from-client-go.md.
+/// The first column of the tables of differences in conformance/differences.md.
 fn named_deviations() -> Vec<String> {
-    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/from-client-go.md");
+    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("differences.md");
     let text = std::fs::read_to_string(&file).unwrap_or_else(|error| panic!("{}: {error}", file.display()));
-    let (_, rest) = text.split_once("## Differences").expect("the page has that heading");
-    let rows = rest.lines().take_while(|line| !line.starts_with("## ")).filter_map(|line| line.strip_prefix("| "));
+    let rows = text.lines().filter_map(|line| line.strip_prefix("| "));
     let names = rows.filter_map(|row| row.split_once(" |")).filter(|(name, _)| *name != "Situation");
     let names: Vec<_> = names.map(|(name, _)| name.to_owned()).collect();
     assert!(names.len() > 10, "the table is missing: {names:?}");
@@ -143,14 +142,14 @@ fn every_difference_to_client_go_is_documented() {
         for deviation in why.split("; ") {
             assert!(
                 named.iter().any(|name| name == deviation),
-                "{}: {deviation:?} is not a row in docs/from-client-go.md",
+                "{}: {deviation:?} is not a row in conformance/differences.md",
                 file.name()
             );
             used.insert(deviation.to_owned());
         }
     }
     let unused: Vec<_> = named.iter().filter(|name| !used.contains(*name)).collect();
-    assert!(unused.is_empty(), "no scenario shows these rows of docs/from-client-go.md: {unused:?}");
+    assert!(unused.is_empty(), "no scenario shows these rows of conformance/differences.md: {unused:?}");
 }
 
 #[test]

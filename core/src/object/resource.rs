@@ -163,6 +163,10 @@ impl core::str::FromStr for Resource {
     ///
     /// A resource that is not built in gets an empty kind, which accepts any kind, and is assumed to be namespaced.
     ///
+    /// An informer for all namespaces works even if the resource is cluster-scoped. An object that you create must
+    /// state its `kind`. The mappers `controller_of` and `owners_of` panic, because they need the owner's kind.
+    /// `Controller::owns` works, because it learns the kind from owner references.
+    ///
     /// ```
     /// # mod informer_tokio { pub use informer_core::Resource; }
     /// use informer_tokio::Resource;

@@ -1,12 +1,21 @@
 //! [`ReadyNotes`]: the facts behind a parent's `Ready` that the operator needs after a restart.
 //!
 //! They are stored in a second condition, because a status outlasts the `kubectl replace` that removes an annotation.
-//! It has the status and reason of `Ready`. Its message is a stored format (see `INTERNALS.md`): the format's number,
+//! It has the status and reason of `Ready`. Its message is a stored format: the format's number,
 //! and then one word for each fact. Unknown words are ignored.
 //!
 //! ```text
 //! 1 waiting lost:informer-note-0a=renew read:secrets/shop/tls=17
 //! ```
+//!
+//! The condition exists only while it has something to record.
+//!
+//! - `lost:informer-note-HASH=renew`: The child of that `created` note is missing. At most 64 are noted. The text
+//!   `informer-note-HASH=renew` in another condition's message counts too, because it can be the only record of a loss.
+//! - `read:RESOURCE/KEY=VERSION`: Under a rollout, the children were made from this input. The version is a resource
+//!   version, a generation or `none`.
+//! - `waiting`: Under a rollout, the reconciler has not completed. This word counts only while `ReadyNotes` and `Ready`
+//!   have the same reason, because an earlier release changes `Ready` and leaves the notes.
 
 use crate::object::Condition;
 use crate::operator::view::{self, ConditionView, conditions};

@@ -15,6 +15,7 @@ pub enum ListStrategy {
     ///
     /// On an adapter's client from a kubeconfig with an https server, it acts as `Compressed` if `/version` shows
     /// Kubernetes 1.37 or later.
+    /// If `/version` gets no response within a second, the lists stay plain.
     #[default]
     Auto,
     /// Uses only streaming lists (client-go's `WatchList`).

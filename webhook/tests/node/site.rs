@@ -6,7 +6,8 @@ use std::sync::{Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 use tempfile::TempDir;
 
-const PAGES: [&str; 4] = ["running-webhooks.md", "lifecycle.md", "deployment.md", "crd-design.md"];
+const PAGES: [&str; 5] =
+    ["running-webhooks.md", "lifecycle.md", "deployment.md", "crd-design.md", "../webhook/moving-out-of-helm.md"];
 const TIMEOUT: Duration = Duration::from_secs(300);
 
 /// The manual's placeholders, and the names of its other examples.

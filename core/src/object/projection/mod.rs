@@ -84,6 +84,9 @@ use inspect::Inspector;
 /// **That replaces each list that it names.** To change one item, such as a container, use `strategic_merge_patch` on a
 /// built-in kind, or `json_patch`.
 ///
+/// A reconciler's `apply_child` refuses a projection too, so pass it the whole child. `Controller::manages` does not
+/// compile with the informer of a projection: use `manages_kind`, which caches whole objects.
+///
 /// # Without metadata
 ///
 /// Metadata is most of a small projection. Without it, the selectors and the filter of an `InformerSpec` still work. Code that

@@ -1,7 +1,15 @@
 //! [`FormerParent`]: the parent that a kept child was applied for. Another parent gets the child only once that one is gone.
 //!
 //! Such a child may have no owner reference, and its marker has only a uid. So a second annotation says where to find the
-//! parent. It is a stored format; see `INTERNALS.md`.
+//! parent. It is a stored format.
+//!
+//! A child with `.outlive_parent()` gets the annotation `informer-child-parent` whenever it is written. It has the
+//! format, and the parent's uid, API version, kind, plural and key. It is ignored unless the uid is that in
+//! `informer-child`. A namespaced parent is looked up in the child's namespace.
+//!
+//! ```text
+//! 1 0b5e2f0c-6d1a-4c57-9a0e-3f8f6f1d2c44 example.com/v1 Database databases shop/orders
+//! ```
 
 use super::marker::{ANNOTATION, Marker, PARENT_ANNOTATION};
 use super::parent::Parent;

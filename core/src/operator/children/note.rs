@@ -1,6 +1,6 @@
 //! [`Note`]: an annotation of the parent that records what must be known about a child when that does not exist.
 //!
-//! It is a stored format; see `INTERNALS.md`. Its words are the format, the fact, its value, whether it outlasts
+//! It is a stored format. Its words are the format, the fact, its value, whether it outlasts
 //! pruning, the child and the field manager:
 //!
 //! ```text
@@ -8,6 +8,23 @@
 //! 1 released [{"spec":{"replicas":5}}] prune StatefulSet/db db-operator
 //! 1 created - prune Secret/db-password db-operator
 //! ```
+//!
+//! The annotation's name is `informer-note-HASH`. `HASH` is 16 hex digits: the hash in `INTERNALS.md` of the list of
+//! the field manager and the child's group, kind and name, or its key if the parent is cluster-scoped. Notes of an
+//! unknown format are ignored.
+//!
+//! - `1`: The format.
+//! - `succeeded` and a hash: A Job with `run_once` has succeeded. The hash is that of its `spec.template`.
+//! - `released` and JSON: The child is being recreated, and gets these values: one partial object for each released
+//!   field, with spaces written as `\u0020`. The note is removed afterwards.
+//! - `created` and `-`: The child has existed, and is not created again. If the whole annotation is `renew`, it is.
+//! - `prune` or `keep`: What happens to the note when the child is no longer wanted.
+//! - The child's kind and name: For people to read.
+//! - The field manager: The rest of the text.
+//!
+//! Copies of these annotations, and of a deployer's tracking labels and annotations, are left out of a new child,
+//! except in selectors and Pod labels. The labels of Helm and Flux are not left out. An existing child keeps its
+//! copies, and a claim template keeps those labels after the parent has lost them.
 
 use crate::object::{Key, Meta, Resource};
 use crate::operator::json::{members, text};

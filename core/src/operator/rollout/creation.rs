@@ -1,7 +1,18 @@
-//! The creation note: an annotation with the revision that found a parent new. It is a stored format; see `INTERNALS.md`.
+//! The creation note: an annotation with the revision that found a parent new. It is a stored format.
 //!
 //! A parent that has a workload but no state needs a slot. So a crash between a new parent's first child and its first status
 //! would make the other children wait for a rollout. The note prevents that, and costs no write because it goes with the finalizer.
+//!
+//! When a new parent gets its finalizer, the same write adds the annotation `informer-note-revision`. Its fields are
+//! the format, the parent's uid, the type of the rollout's condition, and the operator's revision:
+//!
+//! ```text
+//! 1 0b5e2f0c-6d1a-4c57-9a0e-3f8f6f1d2c44 RolledOut 2.0.1
+//! ```
+//!
+//! Until the parent has that condition, it counts as `Complete` at this revision. If it has no workload yet, it also
+//! still counts as new, so it needs no slot for another revision. The annotation is ignored if the uid or the type
+//! differs.
 
 use crate::operator::view::metadata;
 use serde_json::Value;

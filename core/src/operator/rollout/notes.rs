@@ -1,7 +1,56 @@
-//! [`Notes`]: what a rollout remembers about a parent besides its phase. It is a stored format; see `INTERNALS.md`.
+//! [`Notes`]: what a rollout remembers about a parent besides its phase. It is a stored format.
 //!
 //! They are a condition of their own, because earlier releases read the whole message of `RolledOut` as revisions.
 //! Its message has the format, the revision, and a word for each fact: `1 v2 failing unready:1700000000 Service/db=*`.
+//!
+//! A rollback can have left stale notes in place. The notes of `RolledOutNotes` therefore count only while they have
+//! the same `reason` and revision as `RolledOut`. A reader ignores the words that it does not know.
+//!
+//! - The first two: These are the format, `1`, and the revision of the operator that wrote the notes.
+//! - `KIND/NAME=HASH`: This child had this content hash when the parent began to wait. At most 64 children are noted,
+//!   and Jobs are left out.
+//! - `KIND/NAME=*`: The operator's revision does not change this child, nor a stored one of the same kind and name in
+//!   another group.
+//! - `blocked:KIND/NAME=HASH`: This was the first child that had to wait. The hash is the one that it would get.
+//! - `failing`: The parent's reconciles were failing before it began to wait.
+//! - `skipped`: The parent gave up its slot because the reconciler skips one of its children.
+//! - `running`: The parent had Pods when it got its slot, or relapsed.
+//! - `relapsed`: The parent had completed the revision, and failed afterwards. Its last completed revision is then the
+//!   one before.
+//!
+//! If a parent fails in its slot, the fault may be the revision's or the parent's own. To decide that later, one word
+//! records the parent's state before its turn. A parent is *touched* by a change that may break or fix it, such as an
+//! edit of its spec or of an input. The rustdoc of `Rollout` has the rules.
+//!
+//! - `healthy`: It was ready and untouched. A failure is blamed on the revision.
+//! - `disrupted`: It was unready for less than the repair timeout. A failure is blamed on a disruption, such as a node
+//!   drain.
+//! - `broken`: It was unready for the repair timeout. A failure is blamed on the parent.
+//! - `back`: It was unready at a revision that is now rolled back. A failure is blamed on that withdrawn revision.
+//! - None of these: It was touched, or recently failing. A failure is blamed on nobody yet. After the repair timeout,
+//!   it becomes `broken` if the revision is proven.
+//!
+//! A parent with `back` normally occupies a slot while it recovers. It occupies none if it is `Repairing` with neither
+//! `running` nor `untouched`, because the rollback may not cure it: it was unready before the withdrawn revision, or
+//! was touched both before and during its rollback.
+//!
+//! An earlier release can apply an edit and leave the notes unchanged. So `healthy`, `disrupted` and `untouched` count
+//! only while both conditions have the same `observedGeneration`.
+//!
+//! In the remaining words, times are Unix seconds:
+//!
+//! - `untouched`: The parent was not touched since it got its slot, so its success counts for the revision.
+//! - `unsteady`: It had crashed shortly before its turn.
+//! - `spare`: It got an extra slot to try the revision, because no failure so far could be blamed.
+//! - `sentinel`: Its Pods are checked for restarts before each further parent starts.
+//! - `failed`: It has failed, so the default limit is one slot.
+//! - `crashed:TIME`: One of its containers last restarted at this time.
+//! - `before:REVISION`: It had completed this revision before its last change, or follows others back to it.
+//! - `inherited`: The waiting parent has failed in a slot of an earlier revision.
+//! - `unready:TIME`: The waiting parent has been unready since this time.
+//! - `workloads:COUNT`: The waiting parent has had this many workloads with Pods.
+//! - `fields:KIND/NAME:COUNT`: The controller has owned this many fields of a child that waits. At most 16 children are
+//!   counted.
 
 use super::trial::{Blame, Trial};
 use crate::object::{Key, Resource};

@@ -48,8 +48,11 @@ const SAME_CREATION_SECONDS: u64 = 60;
 
 const MAX_PREDECESSORS: usize = 16;
 
-/// When a create-only Secret was generated, in seconds since the Unix epoch. It is a stored format (see
-/// `INTERNALS.md`), because a restore from a backup resets `creationTimestamp`.
+/// When a create-only Secret was generated, in seconds since the Unix epoch. It is a stored format,
+/// because a restore from a backup resets `creationTimestamp`.
+///
+/// The annotation `informer-note-generated` has `1`, the times of the Secret's generation and its parent's creation,
+/// and up to 16 Secrets that it may replace, including itself after a loss.
 #[derive(Debug, PartialEq)]
 pub(crate) struct Generated {
     pub(crate) at: u64,

@@ -1,6 +1,12 @@
-//! [`VolumeRecord`]: the volume that each claim of a parent has had. It is a stored format; see `INTERNALS.md`.
+//! [`VolumeRecord`]: the volume that each claim of a parent has had. It is a stored format.
 //!
 //! It is a condition, because a status outlasts `kubectl replace`, and is written at the end of a reconcile anyway.
+//!
+//! The message of `DataIntactNotes` is `1 UID SET/CLAIM=VOLUME …`, for at most 512 claims. `UID` stands for the
+//! parent's uid, `SET` and `CLAIM` for the keys of the StatefulSet and the claim, and `VOLUME` for the volume's name.
+//! Each is the low 32 bits of an XXH64, in hex. A record with another uid is ignored.
+//!
+//! The parent's annotation `informer-note-volumes` has a hash of the accepted replacements.
 
 use super::claim::{Claim, ClaimUse, MAX_CLAIMS, claims_of};
 use crate::object::Key;

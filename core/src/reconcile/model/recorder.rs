@@ -8,6 +8,16 @@
 //!
 //! A line of the text has the virtual time, the parent, and an entry of the [`transcript`](super::transcript). Lines
 //! that begin with `#` are the world's log, and are not in the digest.
+//!
+//! A digest covers every request with its body, and every notice, error, verdict, watch and timer, each with its
+//! virtual time. The model takes the runtime's place and has no plans, so a recording shows neither.
+//!
+//! Give `MODEL_RECORD` an absolute path. `MODEL_SEEDS=START..END` chooses the seeds of the random tests. A recording
+//! has `0..1000` by default, which takes about ten minutes of CPU. If seed 17 differs, record it on both commits with
+//! `MODEL_TEXT=1 MODEL_SEEDS=17..18`, and read the first difference. One added request changes all that follows.
+//!
+//! Beyond the seeds that CI runs, about one history in 250 fails an oracle. The command then fails too, but the
+//! recording is complete: that history's line ends with `FAILED`, and compares like any other.
 
 use crate::time::Time;
 use alloc::collections::BTreeMap;

@@ -11,7 +11,26 @@
 //!
 //! The format is JSON Lines: a header, then one line per object. The caller converts values to and from JSON; the key,
 //! uid and version are stored separately, so a transform may drop them. The header names the collection and the schema,
-//! and a mismatch is an error. `INTERNALS.md` lists the fields.
+//! and a mismatch is an error.
+//!
+//! Unknown fields are ignored. The first line is the header:
+//!
+//! - `informerState`: The format version, `1`.
+//! - `origin`: Optional. `group`, `version`, `resource`, `namespaces`, `labelSelector` and `fieldSelector`. All must
+//!   match the informer.
+//! - `of`: The collection in words. Checked only if there is no `origin` to compare.
+//! - `schema`: The name given to `InformerSpec::schema`, or else the Rust type name, which is compared without module
+//!   paths. A file with the type name opens under any schema name.
+//! - `resourceVersion`: The version that the cache was synced to.
+//! - `objects`: The number of lines that follow. A truncated file is rejected.
+//! - `earlier`: Optional. How many of the first lines are objects that the cache had deleted or replaced. Their keys
+//!   can occur again.
+//!
+//! Each further line is one object:
+//!
+//! - `key`, `uid`, `resourceVersion`: The object's identity.
+//! - `contentHash`: Optional and opaque. A fingerprint of the JSON or protobuf that the server sent.
+//! - `object`: The cached value, after any transform, as your function serialized it.
 //!
 //! ```
 //! use informer_core::store::checkpoint::Saved;

@@ -83,6 +83,12 @@ pub enum Error {
         details: String,
     },
     /// The call would wait for something that cannot happen before it returns.
+    ///
+    /// A call such as `synced` or `catch_up` returns it in all code that an informer waits for, such as an index
+    /// function. Otherwise two informers could wait for each other.
+    ///
+    /// On tokio, `wait_synced` and `drain` of a `Registration` return it on a thread of the runtime, including its
+    /// blocking pool, because the handler may need that thread. Await `synced` or `drain_async` there.
     WouldDeadlock {
         /// The call.
         what: &'static str,

@@ -69,12 +69,14 @@ use std::time::Duration;
 /// A file is YAML or JSON, in UTF-8 or in UTF-16 with a byte order mark. As in kubectl, only the first YAML document is read, the
 /// last of a repeated key counts, and unused entries may be incomplete. The fields `as`, `as-uid`, `as-groups` and `as-user-extra`
 /// set the impersonation.
+/// Unlike kubectl, the client ignores `POD_NAMESPACE`.
 ///
 /// # Exec plugins
 ///
 /// `env`, `provideClusterInfo`, `installHint` and `interactiveMode` are supported. An explicit token, password or certificate
 /// overrides the plugin.
 ///
+/// - If the plugin's `env` has a `PATH`, its command is looked up there. kubectl uses its own `PATH`.
 /// - The plugin runs on its own thread, one run at a time for a `Config` and all its clones.
 /// - A request in the last 60 s of a credential (at most half its lifetime) starts a refresh in the background. If that fails, the
 ///   old credential is used until it expires. A failed plugin runs again after 1 s at the earliest.
@@ -128,6 +130,8 @@ use std::time::Duration;
 /// | `.example.com`, `*.example.com` | Only the subdomains |
 /// | `10.0.0.1`, `10.0.0.0/8` | A server given by such an IP address |
 /// | `example.com:6443` | Only that port |
+///
+/// The names of the variables can be in upper or lower case. An invalid variable is ignored with a warning.
 ///
 /// # Connections
 ///

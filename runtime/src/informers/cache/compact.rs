@@ -92,6 +92,8 @@ impl<T: Object> Compact<T> {
     /// - `P` has a field that its built-in kind is not known to have. If the object has arrived as JSON, that is only a
     ///   warning, because the server may be newer than this library, unless a known name differs only in case and
     ///   underscores.
+    ///   For a field that is newer than this library, use `InformerSpec::json_only`.
+    /// - `T` is `MetadataOnly`, and `P` is declared for the whole kind.
     ///
     /// A projection's first 16 different errors are also logged, because an index cannot return it.
     pub fn read<P: Object>(&self) -> Result<P, DecodeError> {

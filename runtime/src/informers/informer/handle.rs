@@ -68,6 +68,9 @@ impl<T: Send + Sync + 'static> InformerHandle<T> {
     ///
     /// See the example on [`Index`].
     ///
+    /// An index stores each distinct value once, and a few bytes for each object that has the value. A value that just
+    /// one object has, such as a uid, takes a few dozen bytes more.
+    ///
     /// # Panics
     ///
     /// Where [`try_index`](Self::try_index) returns an error.

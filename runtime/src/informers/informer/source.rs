@@ -33,6 +33,10 @@ use std::sync::mpsc::Receiver;
 /// `InformerSpec::tuning` changes these numbers. The receiver of a cancelled watch is dropped within about 100 ms.
 ///
 /// The repository's `examples/custom_source.rs` is a whole source.
+///
+/// If an object has the top-level fields `kind` and `apiVersion`, they must match the informer's resource. The
+/// factory's `InformerDefaults` do not apply, except for the resync period. For a second source of the same type in one
+/// factory, pass another resource name to `InformerSpec::of`.
 #[doc(alias = "ListWatch")]
 pub trait ListerWatcher: Send + Sync + 'static {
     /// The type of the objects.

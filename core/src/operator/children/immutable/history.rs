@@ -1,12 +1,23 @@
 //! [`History`]: whether our own value of an immutable field has changed since it was last applied.
 //!
 //! The content hash covers the whole child, so the annotation `informer-child-fields` has a hash of each immutable
-//! field. It is a stored format; see `INTERNALS.md`.
+//! field. It is a stored format.
 //!
 //! ```text
 //! 1 CONTENT_HASH {"/spec/completions": "", "/spec/template": "FIELD_HASH VALUE_HASHES"}
 //!                 not stated                the value hashes are left out for a huge field, or a pointer with `*`
 //! ```
+//!
+//! - `1`: The format. An unknown one counts as no record.
+//! - The hash in `informer-child`: A rollback can have left this annotation behind. It counts as no record if the two
+//!   hashes differ.
+//! - JSON: The hash, computed as in `INTERNALS.md`, of each immutable field as it was applied, without its parts that
+//!   can be updated. Empty if it was not stated. A Secret's values are left out.
+//!
+//! After a field's hash and a space come 12 digits for each value inside the field: the first 6 of the hash of its
+//! path, such as `/spec/containers/db/image`, and of the hash of the value. Items are in the path by `name` if all have
+//! different ones, and the list of names is then a value too; otherwise by index. These digits show which values have
+//! changed. They are left out above 1,000 values, and for a pointer with `*`.
 
 use super::value_hashes::ValueHashes;
 use super::{Basis, ImmutableField, Pointer, table};

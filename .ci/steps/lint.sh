@@ -6,14 +6,14 @@ step "clippy" cargo clippy -q --locked --workspace --all-targets --keep-going --
 step "clippy, real_apiserver" cargo clippy -q --locked --workspace --test real_apiserver -- -D warnings
 if_changed 'sim/*' step "clippy, simulator without cel" cargo clippy -q --locked -p informer-sim -- -D warnings
 long builds step "simulator without cel" cargo test -q --locked -p informer-sim --test contract cel_rules
-step "clippy, blocking without features" cargo clippy -q -p informer-blocking -- -D warnings
+step "clippy, adapters without features" cargo clippy -q "${adapters[@]}" -- -D warnings
 long builds step "clippy, adapters without kube or main" env K8S_OPENAPI_ENABLED_VERSION=1.36 \
     cargo clippy -q "${adapters[@]}" --features metrics,k8s-openapi -- -D warnings
 if_changed 'runtime/*schedules*' step "clippy, schedules" cargo clippy -q -p informer-runtime --features async --lib --profile test -- --cfg shuttle -D warnings
 # Naming an example turns on the features of the dev-dependencies, so this reuses all of clippy's dependencies.
 step "docs" env RUSTDOCFLAGS="-D warnings" cargo doc -q --no-deps --workspace --lib --bin informer --example recovery
 long builds step "docs, without kube" env RUSTDOCFLAGS="-D warnings" cargo doc -q --no-deps
-long builds step "docs, without async code" env RUSTDOCFLAGS="-D warnings" cargo doc -q --no-deps -p informer-runtime -p informer-blocking
+long builds step "docs, without async code" env RUSTDOCFLAGS="-D warnings" cargo doc -q --no-deps -p informer-runtime -p informer-blocking --features operator
 long builds optional "docs, as on docs.rs" .ci/docs-rs
 
 licences_and_duplicates() { install_deny && "$deny" --workspace --locked check licenses bans sources; }

@@ -6,8 +6,8 @@ check_target() { # TARGET CARGO-FLAG…
     rustup target add "$1" >/dev/null 2>&1 || { echo "rustup cannot add $1"; return 1; }
     env "CC_${1//-/_}=true" "AR_${1//-/_}=$PWD/.ci/no-archive" cargo check -q --target "$@"
 }
-long builds optional "target: core for wasm32" check_target wasm32-unknown-unknown -p informer-core
-long builds optional "target: core without std" check_target thumbv7em-none-eabihf -p informer-core --features protobuf
+long builds optional "target: core for wasm32" check_target wasm32-unknown-unknown -p informer-core --features operator
+long builds optional "target: core without std" check_target thumbv7em-none-eabihf -p informer-core --features operator,protobuf
 long builds optional "target: adapters for Windows" check_target x86_64-pc-windows-msvc "${adapters[@]}" --features http-server
 long builds optional "target: adapters for macOS" check_target aarch64-apple-darwin "${adapters[@]}"
 
@@ -15,7 +15,7 @@ check_rust() { # VERSION CARGO-FLAG…
     rustup toolchain install "$1" --profile minimal >/dev/null 2>&1 || missing "rustup cannot install the toolchain" || return
     CARGO_TARGET_DIR=target/msrv cargo "+$1" check -q "${@:2}"
 }
-long builds optional "minimum Rust 1.85" check_rust 1.85.0 -p informer-core -p informer-sim
+long builds optional "minimum Rust 1.85" check_rust 1.85.0 -p informer-core -p informer-sim --features informer-core/operator
 long builds optional "minimum Rust 1.88" check_rust 1.88.0 -p informer-sim --features cel
 long builds optional "minimum Rust 1.89" check_rust 1.89.0 "${adapters[@]}" -p informer-testkit --features http-server,extra-ecdsa
 long builds optional "minimum Rust 1.89, kube" check_rust 1.89.0 "${kube[@]}"

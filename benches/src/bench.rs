@@ -4,9 +4,10 @@
 //! skip a backoff. Anything outside the script, such as an unexpected failure, panics, so that a benchmark cannot
 //! measure an error path by mistake.
 
+use informer_core::__private::listener::Turn;
 use informer_core::decode::{Codec, NoGuard};
 use informer_core::informer::{HandlerId, Informer, InformerConfig, Input, Notice, Output};
-use informer_core::listener::{Batches, Notification, Overflow, Ring, Turn};
+use informer_core::listener::{Batches, Notification, Overflow, Ring};
 use informer_core::reflector::{End, ListStrategy, Phase};
 use informer_core::store::{IndexDef, Store};
 use informer_core::time::Time;

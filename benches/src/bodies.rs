@@ -1,8 +1,8 @@
 //! Generates list and watch response bodies, plain or with gzip.
 
 use crate::Sample;
+use informer_core::__private::wire::Crc32;
 use informer_core::Object;
-use informer_core::wire::Crc32;
 use miniz_oxide::deflate::compress_to_vec;
 
 /// The version of every list and initial-events-end bookmark. It is newer than any listed object's.

@@ -33,7 +33,7 @@
 use crate::outcome::Request;
 use crate::scenario::{EndKind, Verb};
 use crate::script::{Answer, Script, Timeline};
-use informer_core::wire::query_pairs;
+use informer_core::__private::wire::query_pairs;
 use informer_sim::__private::{InvalidRequest, RequestReader, UntilShutdown};
 use informer_sim::HttpRequest;
 use std::collections::BTreeMap;

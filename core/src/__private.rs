@@ -1,6 +1,7 @@
 //! Plumbing between this project's crates. It is not public API, and can change in any release.
 
 /// Applying and pruning children.
+#[cfg(feature = "operator")]
 pub mod children {
     pub use crate::operator::children::{
         Apply, ApplyMode, ApplyRequest, ApplyResponse, ApplyStep, CacheEntry, ChildMemory, Deletion, Dependents,
@@ -34,9 +35,11 @@ pub mod queue {
     }
 }
 
-/// The deletions for which an acknowledged stream needs more than its notifications.
+/// Acknowledged streams.
 pub mod acked {
-    use crate::controller::acked::{self, Acknowledged, InFlight};
+    pub use crate::controller::acked::{Acknowledged, InFlight};
+
+    use crate::controller::acked;
     use crate::object::{Key, Obj};
     use crate::time::Time;
 
@@ -84,6 +87,7 @@ pub mod saved {
 }
 
 /// Admission of keys, backoff, echoes and tracked reads.
+#[cfg(feature = "operator")]
 pub mod controller {
     pub use crate::controller::admission::{
         Admission, Caches, Conditions, EarlyRuns, ExpectedEvent, HoldReason, KeyEvent, Rerun,
@@ -94,7 +98,6 @@ pub mod controller {
     pub use crate::controller::dispatch::{FOLLOW_UP_SOURCE, follow_up_after, next_timer, pending_follow_ups};
     pub use crate::controller::dispatch::{cancel_delay, enqueue_after, forget_key, retain_queued, skip_delays_until};
     pub use crate::controller::echoes::{Echoes, ParentUpdate, ParentWrite, StatusChange, StatusLoop};
-    pub use crate::controller::ending::failure_cause;
     pub use crate::controller::outcome::{describe_failure, message_mut};
 }
 
@@ -111,6 +114,7 @@ pub mod decode {
 
 /// What error messages may say, and what error responses mean.
 pub mod errors {
+    pub use crate::controller::outcome::failure_cause;
     pub use crate::escape::shorten;
     pub use crate::redact::sources::describe_with_sources;
     pub use crate::redact::{MessageOrigin, redact};
@@ -121,6 +125,8 @@ pub mod errors {
 pub mod informer {
     pub use crate::event::objects_of;
     pub use crate::informer::any_machine::AnyMachine;
+    pub use crate::informer::manual::Fed;
+    pub use crate::informer::namespaces::MultiNamespace;
     pub use crate::informer::namespaces::plumbing::{NamespacesExt, cluster_wide_with_fallback};
     pub use crate::informer::registry::by_type_id::ByTypeId;
     pub use crate::informer::untyped::ControlInput;
@@ -136,6 +142,7 @@ pub mod informer {
 }
 
 /// The terms of a leader or a shard.
+#[cfg(feature = "operator")]
 pub mod leader {
     pub use crate::leader::term::{ABORT_TIMEOUT, Activity, Holder, Term, TermAction, TermState};
     pub use crate::sharding::members::is_alone;
@@ -143,6 +150,7 @@ pub mod leader {
 }
 
 /// The permissions and CRDs that an operator needs.
+#[cfg(feature = "operator")]
 pub mod needs {
     pub use crate::operator::needs::{
         Access, ControllerUse, Differences, ExpectedVersion, Findings, KindUse, Needs, Permission, PolicyRule, Reason,
@@ -177,6 +185,7 @@ pub mod projection {
 }
 
 /// Plans.
+#[cfg(feature = "operator")]
 pub mod plan {
     pub use crate::operator::plan::{
         Effect, Ending, ObjectName, Planner, mark_if_changed, restore_preconditions, restrict_status, restrict_warning,
@@ -184,6 +193,7 @@ pub mod plan {
 }
 
 /// The readiness of children.
+#[cfg(feature = "operator")]
 pub mod readiness {
     pub use crate::operator::readiness::{
         Clocks, Judge, READINESS_FIELDS, RECONCILE_FAILED, ReadinessMemory, ReadinessRule, StatusSchema,
@@ -191,11 +201,13 @@ pub mod readiness {
 }
 
 /// The state machine of a reconcile.
+#[cfg(feature = "operator")]
 pub mod reconcile {
     pub use crate::reconcile::*;
 }
 
 /// Rollouts.
+#[cfg(feature = "operator")]
 pub mod rollout {
     pub use crate::operator::rollout::{
         CREATION_NOTE, Census, Gating, ParentCache, ROLLOUT_ANNOTATION, ROLLOUT_FIELDS, RolloutEnding, RolloutPhase,
@@ -204,6 +216,7 @@ pub mod rollout {
 }
 
 /// A parent's status.
+#[cfg(feature = "operator")]
 pub mod status {
     pub use crate::operator::status::{StatusReport, StatusUpdate, complete_definition, status_manager};
 }
@@ -212,4 +225,52 @@ pub mod status {
 pub mod update {
     pub use crate::decode::update::{complete_update, subresource_to_read};
     pub use crate::object::update_body::is_sent_as_written;
+}
+
+/// When to refresh a credential.
+pub mod credentials {
+    pub use crate::credentials::*;
+}
+
+/// Filtered handlers, and borrowing from a ring.
+pub mod listener {
+    pub use crate::listener::cursor::Cursor;
+    pub use crate::listener::filter::Filter;
+    pub use crate::listener::last_delivered::LastDelivered;
+    pub use crate::listener::ring::Turn;
+}
+
+/// Reads that leave the store's lock early.
+pub mod lister {
+    pub use crate::lister::selection::{Detached, HANDLES_AT_ONCE, Selection};
+}
+
+/// A client's own writes, over a cache that lacks them.
+pub mod overlay {
+    pub use crate::lister::overlay::{How, MAX_ENTRIES, Overlay, Standing};
+}
+
+/// Which informers a factory shares.
+pub mod registry {
+    pub use crate::informer::registry::{Fingerprint, Registry, Scope};
+}
+
+/// The assignment of shards to replicas.
+#[cfg(feature = "operator")]
+pub mod sharding {
+    pub use crate::sharding::*;
+}
+
+/// Indexes that are built or dropped outside the store's lock.
+pub mod store {
+    pub use crate::store::index::{IndexBuild, PreparedIndex, RemovedIndex};
+}
+
+/// Encodings that the simulator and the client share.
+pub mod wire {
+    pub use crate::wire::crc32::Crc32;
+    pub use crate::wire::date::{rfc3339, rfc3339_seconds};
+    pub use crate::wire::gzip::{Gunzip, GzipError};
+    pub use crate::wire::percent::{percent_decode, query_pairs};
+    pub use crate::wire::status::standard_reason;
 }

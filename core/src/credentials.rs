@@ -9,7 +9,7 @@
 //! ```
 //!
 //! ```
-//! use informer_core::credentials::{Decision, Refresh};
+//! use informer_core::__private::credentials::{Decision, Refresh};
 //! use informer_core::time::Time;
 //!
 //! let mut refresh = Refresh::default();

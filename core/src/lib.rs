@@ -22,6 +22,8 @@
 #![no_std]
 #![forbid(unsafe_code)]
 #![cfg_attr(docsrs, feature(doc_cfg))]
+// Lower layers have hooks that only operators call. A build with that feature still finds unused code.
+#![cfg_attr(not(feature = "operator"), allow(dead_code, unreachable_pub, unused_imports))]
 
 extern crate alloc;
 #[cfg(test)]
@@ -45,7 +47,7 @@ macro_rules! debug_is_display {
 #[doc(hidden)]
 pub mod __private;
 pub mod controller;
-pub mod credentials;
+mod credentials;
 pub mod decode;
 mod escape;
 mod event;
@@ -53,19 +55,22 @@ pub mod fifo;
 mod fnv;
 mod guard;
 pub mod informer;
+#[cfg(feature = "operator")]
 pub mod leader;
 pub mod listener;
 pub mod lister;
 pub mod object;
+#[cfg(feature = "operator")]
 pub mod operator;
 pub mod queue;
+#[cfg(feature = "operator")]
 mod reconcile;
 mod redact;
 pub mod reflector;
 pub mod rng;
 pub mod selector;
-#[doc(hidden)]
-pub mod sharding;
+#[cfg(feature = "operator")]
+mod sharding;
 pub mod store;
 #[cfg(test)]
 mod tests;

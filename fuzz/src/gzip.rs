@@ -4,7 +4,7 @@
 //! half selects header flags, and the rest is compressed here, with occasional flushes.
 
 use crate::bytes::{Bytes, cut};
-use informer_core::wire::{Crc32, Gunzip, GzipError};
+use informer_core::__private::wire::{Crc32, Gunzip, GzipError};
 use miniz_oxide::deflate::core::{CompressorOxide, create_comp_flags_from_zip_params};
 use miniz_oxide::deflate::stream::deflate;
 use miniz_oxide::{DataFormat, MZFlush};

@@ -31,6 +31,7 @@ pub struct Client {
 }
 
 informer_runtime::client_api!(blocking);
+#[cfg(feature = "operator")]
 informer_runtime::__context_ext!();
 
 impl Client {

@@ -103,23 +103,31 @@
 #![cfg_attr(docsrs, feature(doc_cfg))]
 
 mod client;
+#[cfg(feature = "operator")]
 mod controller;
 mod driver;
 mod factory;
 mod informer;
+#[cfg(feature = "operator")]
 mod manager;
+#[cfg(feature = "operator")]
 mod operator;
 mod request;
 mod shared;
 mod standalone;
 mod transport;
 
-pub use client::{Api, Client, ContextExt, EventRecorder};
+#[cfg(feature = "operator")]
+pub use client::ContextExt;
+pub use client::{Api, Client, EventRecorder};
+#[cfg(feature = "operator")]
 pub use controller::{Controller, Reconciler, RunningController};
 pub use factory::Factory;
 pub use informer::Informer;
 pub use informer_runtime::informers::informer::source::ListerWatcher;
+#[cfg(feature = "operator")]
 pub use manager::{Manager, TaskContext};
+#[cfg(feature = "operator")]
 pub use operator::Operator;
 pub use standalone::RunningInformer;
 
@@ -134,7 +142,8 @@ informer_manual::manual!();
 
 /// What a typical controller needs: `use informer_blocking::prelude::*;`.
 pub mod prelude {
-    pub use crate::{Api, Client, ContextExt, Controller, EventRecorder, Factory, Informer, Manager, TaskContext};
-    pub use crate::{Operator, Reconciler};
+    pub use crate::{Api, Client, EventRecorder, Factory, Informer};
+    #[cfg(feature = "operator")]
+    pub use crate::{ContextExt, Controller, Manager, Operator, Reconciler, TaskContext};
     pub use informer_runtime::adapters::prelude::*;
 }

@@ -48,11 +48,14 @@
 #![cfg_attr(docsrs, feature(doc_cfg))]
 
 mod client;
+#[cfg(feature = "operator")]
 mod controller;
 mod factory;
 mod informer;
 mod items;
+#[cfg(feature = "operator")]
 mod manager;
+#[cfg(feature = "operator")]
 mod operator;
 mod plain_writes;
 mod socket;
@@ -60,13 +63,18 @@ mod standalone;
 mod time;
 mod transport;
 
-pub use client::{Api, Client, ContextExt, EventRecorder};
+#[cfg(feature = "operator")]
+pub use client::ContextExt;
+pub use client::{Api, Client, EventRecorder};
+#[cfg(feature = "operator")]
 pub use controller::{Controller, Reconciler, RunningController};
 pub use factory::Factory;
 pub use informer::Informer;
 pub use informer_runtime::informers::informer::source::AsyncListerWatcher;
 pub use items::ItemStream;
+#[cfg(feature = "operator")]
 pub use manager::{Manager, TaskContext};
+#[cfg(feature = "operator")]
 pub use operator::Operator;
 pub use standalone::RunningInformer;
 
@@ -80,7 +88,8 @@ informer_manual::manual!();
 
 /// What a typical controller needs: `use informer_smol::prelude::*;`.
 pub mod prelude {
-    pub use crate::{Api, Client, ContextExt, Controller, EventRecorder, Factory, Informer, Manager, TaskContext};
-    pub use crate::{Operator, Reconciler};
+    pub use crate::{Api, Client, EventRecorder, Factory, Informer};
+    #[cfg(feature = "operator")]
+    pub use crate::{ContextExt, Controller, Manager, Operator, Reconciler, TaskContext};
     pub use informer_runtime::adapters::prelude::*;
 }

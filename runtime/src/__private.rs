@@ -1,11 +1,13 @@
 //! Plumbing between this project's crates. It is not public API, and can change in any release.
 
+#[cfg(feature = "operator")]
+mod operators;
+
 pub use crate::base::observe::panics::PanicSite;
 pub use crate::base::observe::trace::{CacheLookup, Reconciled, StatedChild};
 pub use crate::base::sync::stack::{stack_size, stack_size_for_many};
 pub use crate::client::api::execution::{CANCEL_POLL, Cancellation};
-pub use crate::client::api::external::{ExternalClient, ExternalRequest, PreparedRequest};
-pub use crate::client::api::plan_log::{PlanEntry, PlanSwitch};
+pub use crate::client::api::plan_hook::PlanSwitch;
 pub use crate::client::api::server_wait::ServerWait;
 pub use crate::client::api::tracked_write::{WriteCallback, WriteOutcome, WriteTarget};
 #[cfg(feature = "async")]
@@ -20,33 +22,11 @@ pub use crate::informers::handler::with_filter;
 pub use crate::informers::informer::condition::ConditionWait;
 pub use crate::informers::informer::wakeups::WakerGuard;
 pub use crate::informers::workqueue::enqueue::enqueuing_handler;
-pub use crate::operators::controller::calls::{apply_child, delete_children, may_roll_out, prune_children, set_status};
-pub use crate::operators::controller::context::context_controller;
-pub use crate::operators::controller::context::{context_client, context_events, live_object, with_context_client};
-pub use crate::operators::controller::failing_keys::{FailingKey, failing_keys, throttled_keys};
-pub use crate::operators::controller::fetch::fetch;
-pub use crate::operators::controller::reconciler::{Functions, UserFunction};
-pub use crate::operators::controller::related::confine;
-pub use crate::operators::controller::traced::{
-    Subscription, last_reconciles, reconcile_again, subscription, trace_reconciles,
-};
-pub use crate::operators::leader::host::{Host, Job};
-#[cfg(feature = "http-server")]
-pub use crate::operators::manager::http::server::bind;
-pub use crate::operators::manager::lifecycle::exploration::{AnyManager, Explored, OnExit, prepare_exploration};
-pub use crate::operators::manager::lifecycle::needs::skip_check_requests;
-pub use crate::operators::manager::task::{Task, TaskBody, TaskFactory};
-pub use crate::operators::program::{AnyOperator, Placement, Program, Watched, heartbeat};
-#[cfg(feature = "main")]
-pub use crate::operators::program::{
-    AnyWebhooks, FlagNames, Installation, Invocation, ManifestOptions, NoFlags, ServeOptions, Step, WEBHOOK_PORT, crds,
-    crds_with, manifests,
-};
-pub use crate::operators::reconcile::{Pending, SendRequest, run_blocking};
 #[cfg(feature = "main")]
 pub use clap::Args;
 pub use informer_core::__private::decode::Misfits;
-pub use informer_core::__private::reconcile::Policy;
+#[cfg(feature = "operator")]
+pub use operators::*;
 pub use serde_json::Value as Json;
 
 /// How a large streaming list is read.
@@ -68,7 +48,6 @@ use crate::client::config::Config;
 use crate::informers::events::acked::{ItemSource, Items};
 use crate::informers::factory::{FactoryCore, FactoryOptions};
 use crate::informers::informer::driver::Drive;
-use crate::operators::controller::ControllerBuilder;
 use std::any::Any;
 use std::sync::Arc;
 use std::time::Duration;
@@ -114,19 +93,6 @@ pub fn remove_fences(settings: &mut ClientSettings) {
     (settings.fences, settings.scope) = Default::default();
 }
 
-/// Gives a controller the defaults of `informer-kube`.
-pub fn for_kube<T: informer_core::Object>(builder: ControllerBuilder<T>) -> ControllerBuilder<T> {
-    builder.for_kube()
-}
-
-/// Makes the library end the controller's reconciles.
-pub fn with_policy<T: informer_core::Object + serde::Serialize>(
-    builder: ControllerBuilder<T>,
-    policy: Policy,
-) -> ControllerBuilder<T> {
-    builder.with_policy(policy)
-}
-
 /// The resource that an informer of `spec` reads.
 pub fn resource_of<T>(spec: &crate::informers::informer::InformerSpec<T>) -> informer_core::Resource {
     spec.config.reflector.resource.clone()
@@ -140,27 +106,6 @@ pub fn abandon_running_informer(factory: &crate::informers::factory::FactoryCore
 /// Makes the factory log `warning` when it is asked for an informer of `spec`.
 pub fn add_warning<T>(spec: &mut crate::informers::informer::InformerSpec<T>, warning: String) {
     spec.ignored.push(warning);
-}
-
-/// Gives a controller's rollout the adapter's client.
-pub fn connecting<T: informer_core::Object>(
-    builder: ControllerBuilder<T>,
-    connect: crate::operators::controller::rollout::Connect,
-) -> ControllerBuilder<T> {
-    builder.connecting(connect)
-}
-
-/// Makes the related kinds of a controller follow the namespaces of its `Operator`.
-pub fn in_namespaces<T: informer_core::Object>(
-    builder: ControllerBuilder<T>,
-    namespaces: Option<std::collections::BTreeSet<String>>,
-) -> ControllerBuilder<T> {
-    builder.in_namespaces(namespaces)
-}
-
-/// Gives a controller the namespaces and CRDs of its `Operator`.
-pub fn placed<T: informer_core::Object>(builder: ControllerBuilder<T>, placement: &Placement) -> ControllerBuilder<T> {
-    in_namespaces(builder, placement.namespaces.clone()).with_own_kinds(&placement.own_parents)
 }
 
 /// Blocks until the wait group of a factory, or of one of its informers, is empty. A timeout names the stuck handlers in the log.

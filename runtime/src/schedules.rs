@@ -8,7 +8,7 @@ use crate::Config;
 use crate::informers::factory::{FactoryCore, FactoryOptions};
 use crate::informers::informer::InformerHandle;
 use crate::informers::informer::manual::{FedSpec, Feeder};
-use informer_core::informer::manual::Change;
+use informer_core::informer::Change;
 use informer_core::{Key, Obj, Resource, Uid, Version};
 use shuttle::Runner;
 use shuttle::scheduler::{DfsScheduler, PctScheduler, RandomScheduler, Scheduler};

@@ -1,6 +1,6 @@
 //! [`Gzip`]: streaming compression of a body as one gzip member.
 
-use informer_core::wire::Crc32;
+use informer_core::__private::wire::Crc32;
 use miniz_oxide::deflate::core::{CompressorOxide, create_comp_flags_from_zip_params};
 use miniz_oxide::deflate::stream::deflate;
 use miniz_oxide::{MZFlush, MZStatus};

@@ -3,7 +3,7 @@
 use crate::schema::builtin::Struct;
 use crate::schema::normalize::is_zero;
 use base64::prelude::{BASE64_STANDARD, Engine};
-use informer_core::wire::rfc3339;
+use informer_core::__private::wire::rfc3339;
 use serde_json::{Map, Value};
 
 pub(crate) const MEDIA_TYPE: &str = "application/vnd.kubernetes.protobuf";

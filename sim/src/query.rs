@@ -2,8 +2,8 @@
 
 use crate::select::{self, Fields};
 use crate::status::{Cause, Named, Status};
+use informer_core::__private::wire::query_pairs;
 use informer_core::selector::LabelSelector;
-use informer_core::wire::query_pairs;
 
 /// The parameters of a list or watch.
 #[derive(Clone, Debug, Default)]

@@ -2,7 +2,7 @@
 //!
 //! The kubelet's probes do not verify the certificate, so they keep passing.
 
-use informer_core::wire::rfc3339;
+use informer_core::__private::wire::rfc3339;
 use rustls::pki_types::CertificateDer;
 use x509_cert::Certificate;
 use x509_cert::der::Decode;

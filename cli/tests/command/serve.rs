@@ -1,7 +1,7 @@
 //! What `informer serve` starts with.
 
 use super::{Running, finished};
-use informer_core::wire::rfc3339_seconds;
+use informer_core::__private::wire::rfc3339_seconds;
 use std::time::SystemTime;
 
 #[test]

@@ -1,4 +1,4 @@
-//! Checks the structure of the libraries: their layers, their released paths, and what the manual says of them.
+//! Checks the structure of the libraries: their layers, and what the manual says of them.
 
 mod circles;
 mod layers;

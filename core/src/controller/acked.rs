@@ -31,7 +31,7 @@
 //! one handle for each delivered object until its deletion is settled, and one queue entry for each pending key.
 //!
 //! ```
-//! use informer_core::controller::acked::Acknowledged;
+//! use informer_core::__private::acked::Acknowledged;
 //! use informer_core::controller::Verdict;
 //! use informer_core::listener::{Cause, Notification};
 //! use informer_core::queue::QueueConfig;

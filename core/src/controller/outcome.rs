@@ -183,6 +183,17 @@ pub fn describe_failure(verdict: &Verdict) -> Option<String> {
     }
 }
 
+/// Why a reconcile has failed, for a person who reads its parent.
+pub fn failure_cause(verdict: &Verdict) -> String {
+    match verdict {
+        Verdict::Retry(error) | Verdict::RetryAfter(error, _) | Verdict::GiveUp(error) => error.clone(),
+        Verdict::CutShort(deadline) => format!("the reconcile timed out after {deadline:?}"),
+        Verdict::Panicked(_) | Verdict::Unanswered | Verdict::Done | Verdict::RequeueAfter(_) => {
+            format!("the reconciler {}", describe_failure(verdict).unwrap_or_default())
+        }
+    }
+}
+
 /// The text in a verdict that a reconciler has written.
 pub fn message_mut(verdict: &mut Verdict) -> Option<&mut String> {
     match verdict {

@@ -22,7 +22,7 @@
 //! Memory: one handle for each object that the handler has.
 //!
 //! ```
-//! use informer_core::listener::filter::Filter;
+//! use informer_core::__private::listener::Filter;
 //! use informer_core::listener::{Cause, Notification};
 //! use informer_core::{Key, Obj, Uid, Version};
 //!

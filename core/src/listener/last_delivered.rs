@@ -3,7 +3,7 @@
 //! It stores one object handle per key and no separate copy of the key.
 //!
 //! ```
-//! use informer_core::listener::last_delivered::LastDelivered;
+//! use informer_core::__private::listener::LastDelivered;
 //! use informer_core::{Key, Obj, Uid, Version};
 //!
 //! let pod = |version: &str| Obj::new(Key::new("web", "a"), Uid::new("u"), Version::new(version), ());

@@ -42,13 +42,13 @@
 
 mod batch;
 mod coalesce;
-mod cursor;
+pub(crate) mod cursor;
 mod entry;
-pub mod filter;
-pub mod last_delivered;
+pub(crate) mod filter;
+pub(crate) mod last_delivered;
 mod overflow;
 mod recreated;
-mod ring;
+pub(crate) mod ring;
 
 #[cfg(test)]
 mod model;
@@ -57,7 +57,9 @@ mod tests;
 
 pub use crate::event::{Cause, Notification};
 pub use batch::{Batch, Batches};
-pub use cursor::Cursor;
+pub(crate) use cursor::Cursor;
 pub use overflow::{DEFAULT_LIMIT, Overflow};
 pub use recreated::Recreated;
-pub use ring::{Delivery, Ring, RingStats, Turn};
+#[cfg(test)]
+use ring::Turn;
+pub use ring::{Delivery, Ring, RingStats};

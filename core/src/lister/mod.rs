@@ -31,15 +31,16 @@
 //! ```
 
 mod objects;
-pub mod overlay;
+pub(crate) mod overlay;
 mod pages;
 mod plan;
-mod selection;
+pub(crate) mod selection;
 mod token;
 
 pub use objects::{Iter, Objects};
+pub use overlay::{OverlayError, Settled};
 pub use pages::{Page, View};
-pub use selection::{Detached, HANDLES_AT_ONCE, Selection};
+pub(crate) use selection::Selection;
 pub use token::{ListId, PageToken, TokenError};
 
 use crate::object::{Key, Obj, Object};

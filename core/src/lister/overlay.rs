@@ -24,7 +24,7 @@
 //! with non-decimal versions are rejected, because their entries could never expire.
 //!
 //! ```
-//! use informer_core::lister::overlay::{How, Overlay};
+//! use informer_core::__private::overlay::{How, Overlay};
 //! use informer_core::store::Store;
 //! use informer_core::{Key, Obj, Uid, Version};
 //!

@@ -117,7 +117,7 @@ impl Body {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::wire::GzipError;
+    use crate::wire::gzip::GzipError;
     use alloc::string::ToString;
     use alloc::vec::Vec;
 

@@ -1,7 +1,7 @@
 //! [`Crc32`]: the checksum of gzip (RFC 1952, 8).
 //!
 //! ```
-//! use informer_core::wire::Crc32;
+//! use informer_core::__private::wire::Crc32;
 //!
 //! let mut sum = Crc32::new();
 //! sum.update(b"12345");

@@ -16,7 +16,7 @@ const HTTP_FORMATS: [&str; 3] = ["%d %b %Y %H:%M:%S GMT", "%d-%b-%y %H:%M:%S GMT
 /// the last second of that year.
 ///
 /// ```
-/// assert_eq!(informer_core::wire::rfc3339(1_767_225_599), "2025-12-31T23:59:59Z");
+/// assert_eq!(informer_core::__private::wire::rfc3339(1_767_225_599), "2025-12-31T23:59:59Z");
 /// ```
 pub fn rfc3339(unix_seconds: u64) -> String {
     let since_epoch = SignedDuration::from_secs(unix_seconds.try_into().unwrap_or(i64::MAX));
@@ -27,8 +27,8 @@ pub fn rfc3339(unix_seconds: u64) -> String {
 /// fractional seconds.
 ///
 /// ```
-/// assert_eq!(informer_core::wire::rfc3339_seconds("2025-12-31T23:59:59Z"), Some(1_767_225_599));
-/// assert_eq!(informer_core::wire::rfc3339_seconds("2025-12-32T23:59:59Z"), None);
+/// assert_eq!(informer_core::__private::wire::rfc3339_seconds("2025-12-31T23:59:59Z"), Some(1_767_225_599));
+/// assert_eq!(informer_core::__private::wire::rfc3339_seconds("2025-12-32T23:59:59Z"), None);
 /// ```
 pub fn rfc3339_seconds(text: &str) -> Option<u64> {
     let is_plain = text.len() == 20 && text.bytes().skip(4).step_by(3).eq(*b"--T::Z");

@@ -5,7 +5,7 @@
 //! not reach the cache.
 //!
 //! ```
-//! use informer_core::wire::Gunzip;
+//! use informer_core::__private::wire::Gunzip;
 //!
 //! let body = [31, 139, 8, 0, 0, 0, 0, 0, 2, 255, 203, 72, 205, 201, 201, 7, 0, 134, 166, 16, 54, 5, 0, 0, 0];
 //! let mut gunzip = Gunzip::new();
@@ -172,7 +172,7 @@ impl fmt::Debug for Gunzip {
 #[cfg(test)]
 pub(crate) mod tests {
     use super::*;
-    use crate::wire::Crc32;
+    use crate::wire::crc32::Crc32;
     use alloc::vec::Vec;
     use miniz_oxide::deflate::core::{CompressorOxide, create_comp_flags_from_zip_params};
     use miniz_oxide::deflate::stream::deflate;

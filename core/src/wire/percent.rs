@@ -14,7 +14,7 @@ pub(super) fn encode(out: &mut String, text: &str) {
 /// invalid UTF-8 becomes U+FFFD.
 ///
 /// ```
-/// use informer_core::wire::percent_decode;
+/// use informer_core::__private::wire::percent_decode;
 ///
 /// assert_eq!(percent_decode("a%3Ab+c%2"), "a:b+c%2");
 /// ```
@@ -26,7 +26,7 @@ pub fn percent_decode(text: &str) -> String {
 /// `=` has an empty value, and a repeated name is returned each time.
 ///
 /// ```
-/// use informer_core::wire::query_pairs;
+/// use informer_core::__private::wire::query_pairs;
 ///
 /// let pairs: Vec<_> = query_pairs("watch&labelSelector=a%20in+(b%2Cc)").collect();
 /// assert_eq!(pairs, [("watch".into(), "".into()), ("labelSelector".into(), "a in (b,c)".into())]);

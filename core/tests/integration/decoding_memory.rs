@@ -2,6 +2,7 @@
 //! however long or compressed it is, and a finished list or watch leaves nothing behind.
 
 use allocation_counter::measure;
+use informer_core::__private::wire::Crc32;
 use informer_core::Resource;
 use informer_core::decode::{Codec, DecodeJob, NoGuard};
 use informer_core::informer::{Informer, InformerConfig, Input, Output};
@@ -9,9 +10,7 @@ use informer_core::object::DynamicObject;
 use informer_core::reflector::{End, ListStrategy};
 use informer_core::store::{Commit, Store};
 use informer_core::time::{Duration, Time};
-use informer_core::wire::{
-    Body, Crc32, FrameDecoder, Head, Limits, ListDecoder, Progress, RawBatch, RequestId, WireError,
-};
+use informer_core::wire::{Body, FrameDecoder, Head, Limits, ListDecoder, Progress, RawBatch, RequestId, WireError};
 use miniz_oxide::deflate::compress_to_vec;
 
 const MIB: usize = 1 << 20;

@@ -1,7 +1,8 @@
 //! Measures the memory of delivering batches at the allocator. Once the buffers have grown, it allocates nothing.
 
 use allocation_counter::measure;
-use informer_core::listener::{Batches, Cause, Notification, Overflow, Ring, Turn};
+use informer_core::__private::listener::Turn;
+use informer_core::listener::{Batches, Cause, Notification, Overflow, Ring};
 use informer_core::{Key, Obj, Uid, Version};
 
 fn updates() -> Vec<Notification<u32>> {

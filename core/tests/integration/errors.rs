@@ -1,13 +1,14 @@
 //! Checks that errors print well, both from a `main` that returns one and from a reporter that joins their sources.
 
+use informer_core::__private::wire::GzipError;
 use informer_core::Version;
-use informer_core::lister::overlay::OverlayError;
+use informer_core::lister::OverlayError;
 use informer_core::lister::{PageToken, TokenError};
 use informer_core::object::{DecodeError, Key, Resource};
 use informer_core::selector::{FieldSelector, LabelSelector, MatchesNothing, SelectorProblem};
 use informer_core::store::checkpoint::SavedError;
 use informer_core::store::{IndexError, Unreachable};
-use informer_core::wire::{GzipError, Status, WireError};
+use informer_core::wire::{Status, WireError};
 use std::error::Error;
 
 fn parse_error<T>(text: &str) -> Box<dyn Error>

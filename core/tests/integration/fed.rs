@@ -1,8 +1,9 @@
 //! Compares a manually populated informer with a map: the contents of its store and its handlers' notifications.
 
+use informer_core::__private::informer::Fed;
 use informer_core::decode::{Guard, NoGuard};
 use informer_core::fifo::QueueKind;
-use informer_core::informer::manual::{Change, Fed};
+use informer_core::informer::Change;
 use informer_core::informer::{HandlerId, Informer, InformerConfig, Input, Notice, Output};
 use informer_core::listener::{Delivery, Notification, Overflow, Ring};
 use informer_core::reflector::Phase;

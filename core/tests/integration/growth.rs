@@ -2,11 +2,11 @@
 //! bounded by the peak number in use.
 
 use allocation_counter::measure;
-use informer_core::controller::acked::Acknowledged;
+use informer_core::__private::acked::Acknowledged;
+use informer_core::__private::listener::Filter;
+use informer_core::__private::overlay::Overlay;
 use informer_core::controller::{Controller, ControllerConfig, Verdict};
-use informer_core::listener::filter::Filter;
 use informer_core::listener::{Cause, Notification};
-use informer_core::lister::overlay::Overlay;
 use informer_core::queue::{Bucket, Limiter, QueueConfig, WorkQueue};
 use informer_core::store::{IndexDef, Store};
 use informer_core::time::{Duration, Time};

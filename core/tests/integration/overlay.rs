@@ -1,7 +1,8 @@
 //! Tests of the write overlay, including a comparison with an oracle that knows the server's whole history.
 
+use informer_core::__private::overlay::{How, MAX_ENTRIES, Overlay};
 use informer_core::fifo::InOrderQueue;
-use informer_core::lister::overlay::{How, MAX_ENTRIES, Overlay, OverlayError};
+use informer_core::lister::OverlayError;
 use informer_core::object::{DynamicObject, Object, Resource};
 use informer_core::store::Store;
 use informer_core::wire::ItemKind;

@@ -2,10 +2,12 @@
 //! handler. The object that decoding allocates is not counted.
 
 use allocation_counter::measure;
+use informer_core::__private::informer::Fed;
+use informer_core::__private::listener::Turn;
 use informer_core::decode::{Codec, DecodeJob, NoGuard};
-use informer_core::informer::manual::{Change, Fed};
+use informer_core::informer::Change;
 use informer_core::informer::{Informer, InformerConfig, Input, Output};
-use informer_core::listener::{Batches, Overflow, Ring, Turn};
+use informer_core::listener::{Batches, Overflow, Ring};
 use informer_core::reflector::{End, ListStrategy};
 use informer_core::store::{IndexDef, Store};
 use informer_core::time::{Duration, Time};

@@ -1,25 +1,26 @@
 //! Compile-time guarantees: which types are `Send` and `Sync`, and which foreign types an informer can cache.
 
-use informer_core::controller::acked::{Acknowledged, InFlight};
+use informer_core::__private::acked::{Acknowledged, InFlight};
+use informer_core::__private::listener::Filter;
+use informer_core::__private::listener::LastDelivered;
+use informer_core::__private::lister::{Detached, Selection};
+use informer_core::__private::registry::{Fingerprint, Registry, Scope};
+use informer_core::__private::store::{IndexBuild, PreparedIndex, RemovedIndex};
 use informer_core::controller::{
     Controller, Counts, Finished, Keys, Outcome, OwnerOf, OwnerScopeError, ReconcileError, Run,
 };
 use informer_core::decode::{BadItem, Codec, DecodeJob, Decoded, Indexers, NoGuard};
 use informer_core::fifo::{Delta, DeltaFifo, Deltas, InOrderQueue};
-use informer_core::informer::registry::{Conflict, Fingerprint, Registry, Scope};
+use informer_core::informer::Conflict;
 use informer_core::informer::{HandlerId, Informer, InformerConfig, Input, Notice, Output, Stats};
-use informer_core::listener::filter::Filter;
-use informer_core::listener::last_delivered::LastDelivered;
 use informer_core::listener::{Delivery, Notification, Ring};
-use informer_core::lister::{Detached, ListId, Lister, NamespaceLister, Page, PageToken, Selection, TokenError, View};
+use informer_core::lister::{ListId, Lister, NamespaceLister, Page, PageToken, TokenError, View};
 use informer_core::object::{DecodeError, KeyError, OwnerReference, ParseResourceError};
 use informer_core::queue::{Bucket, Limiter, QueueConfig, Ticket, WorkQueue};
 use informer_core::reflector::{End, Failure, Phase, ReflectorConfig, Tuning};
 use informer_core::rng::Rng;
 use informer_core::selector::{FieldSelector, LabelSelector, SelectorError};
-use informer_core::store::{
-    Commit, Committed, IndexBuild, IndexDef, IndexError, PreparedIndex, Receipt, RemovedIndex, Snapshot, Staged, Store,
-};
+use informer_core::store::{Commit, Committed, IndexDef, IndexError, Receipt, Snapshot, Staged, Store};
 use informer_core::time::{Clock, Deadline, Time};
 use informer_core::wire::{Body, FrameDecoder, Head, ListDecoder, RawBatch, Request, Status, WireError};
 use informer_core::{DynamicObject, Key, KeyRef, LossyObjectMeta, Obj, Resource, Uid, Version};

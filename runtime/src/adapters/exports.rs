@@ -6,14 +6,21 @@ pub use crate::informers::cache::compact::Compact;
 pub use crate::informers::cache::lister::{Index, Lister};
 pub use crate::informers::factory::FactoryOptions;
 pub use crate::informers::informer::{InformerHandle, InformerSpec};
+#[cfg(feature = "operator")]
 pub use crate::operators::controller::{AppliedChild, Context};
+#[cfg(feature = "operator")]
 pub use crate::operators::leader::LeaderElection;
+#[cfg(feature = "operator")]
 pub use crate::operators::manager::{ManagerError, ManagerHandle, ManagerOptions, RunWhen, StopReason};
+#[cfg(feature = "operator")]
 pub use crate::operators::sharding::Sharding;
 pub use crate::{Config, Error};
-pub use informer_core::controller::{Child, End, Outcome, Plan, Readiness, ReconcileError, Rollout};
+pub use informer_core::controller::ReconcileError;
+#[cfg(feature = "operator")]
+pub use informer_core::controller::{Child, End, Outcome, Plan, Readiness, Rollout};
 pub use informer_core::listener::Notification;
 pub use informer_core::object::{Condition, DynamicObject, Key, Meta, Metadata, MetadataOnly, Obj, Object, Resource};
+#[cfg(feature = "operator")]
 pub use informer_core::operator::{CheckReport, Need, ParentStatus};
 pub use informer_core::selector::{FieldSelector, LabelSelector, ShardBy};
 pub use informer_core::store::Lookup;
@@ -30,9 +37,9 @@ pub mod caching {
     pub use crate::informers::factory::Leased;
     pub use crate::informers::informer::{InformerDefaults, Namespaces};
     pub use informer_core::fifo::QueueKind;
-    pub use informer_core::informer::registry::Conflict;
-    pub use informer_core::lister::overlay::{OverlayError, Settled};
+    pub use informer_core::informer::Conflict;
     pub use informer_core::lister::{Objects, TokenError};
+    pub use informer_core::lister::{OverlayError, Settled};
     pub use informer_core::reflector::{ListStrategy, Tuning};
     pub use informer_core::selector::{SelectorError, Shard, ShardError};
     pub use informer_core::store::checkpoint::{Saved, SavedError};
@@ -59,7 +66,9 @@ pub mod handlers {
 /// Observers, health reports, and the hooks of [`FactoryOptions`].
 pub mod monitoring {
     pub use crate::base::clock::WallClock;
-    pub use crate::base::observe::{Awaited, ChildAction, ChildChange, ElectionEvent, Gate, Observed, Observer};
+    #[cfg(feature = "operator")]
+    pub use crate::base::observe::ElectionEvent;
+    pub use crate::base::observe::{Awaited, ChildAction, ChildChange, Gate, Observed, Observer};
     pub use crate::informers::informer::{Health, InformerHealth};
     #[cfg(feature = "metrics")]
     pub use crate::operators::metrics::MetricsCollector;
@@ -74,6 +83,7 @@ pub mod monitoring {
 /// The parts of an object, owner references and conditions.
 pub mod objects {
     pub use crate::client::api::set_condition;
+    #[cfg(feature = "operator")]
     pub use informer_core::controller::IntoChild;
     pub use informer_core::object::{
         AsObject, DecodeError, Foreign, ForeignProtobuf, Identity, KeyError, KeyRef, LossyObjectMeta, ManagedFields,
@@ -103,10 +113,11 @@ pub mod sources {
     pub use crate::base::error::Refusal;
     pub use crate::informers::informer::manual::{FedSpec, Feeder, Refused};
     pub use crate::informers::informer::source::{SourceError, SourceEvent};
-    pub use informer_core::informer::manual::Change;
+    pub use informer_core::informer::Change;
 }
 
 /// Predicates and mappers, which decide what a change enqueues.
+#[cfg(feature = "operator")]
 pub mod triggers {
     pub use crate::operators::controller::SourceHandle;
     pub use informer_core::controller::{

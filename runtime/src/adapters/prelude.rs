@@ -1,15 +1,16 @@
 //! The part of each adapter's prelude that does not depend on the runtime.
 
-pub use crate::adapters::exports::objects::LossyObjectMeta;
-pub use crate::adapters::exports::objects::{controller_reference, set_condition, set_controller_reference};
-pub use crate::adapters::exports::projection;
-pub use crate::adapters::exports::triggers::{Predicate, generation_changed, mapped};
-pub use crate::adapters::exports::{Child, Condition, ListOptions, Metadata};
-pub use crate::adapters::exports::{
-    Config, Context, DeleteOptions, DynamicObject, Error, FactoryOptions, InformerSpec, Key, LabelSelector, Lister,
-    Lookup, Meta, Notification, Obj, Object, Outcome, ReconcileError, Resource,
+pub use super::exports::objects::{LossyObjectMeta, controller_reference, set_condition, set_controller_reference};
+#[cfg(feature = "operator")]
+pub use super::exports::triggers::{Predicate, generation_changed, mapped};
+#[cfg(feature = "operator")]
+pub use super::exports::{
+    Child, Context, End, LeaderElection, ManagerOptions, Need, Outcome, ParentStatus, Readiness, Rollout, RunWhen,
+    Sharding,
 };
-pub use crate::adapters::exports::{End, Need, ParentStatus, Readiness, Rollout, impl_object};
-pub use crate::adapters::exports::{LeaderElection, ManagerOptions, RunWhen};
-pub use crate::adapters::exports::{ShardBy, Sharding};
+pub use super::exports::{
+    Condition, Config, DeleteOptions, DynamicObject, Error, FactoryOptions, InformerSpec, Key, LabelSelector,
+    ListOptions, Lister, Lookup, Meta, Metadata, Notification, Obj, Object, ReconcileError, Resource, ShardBy,
+    impl_object, projection,
+};
 pub use std::time::Duration;

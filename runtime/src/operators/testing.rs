@@ -9,7 +9,7 @@ use crate::informers::factory::supervisor::{ManagerStatus, is_sharded};
 use crate::informers::informer::AnyCache;
 pub use crate::informers::informer::probe::Progress;
 use crate::informers::informer::probe::Reply;
-use informer_core::informer::registry::Scope;
+use informer_core::__private::registry::Scope;
 use informer_core::time::Time;
 use informer_core::{Key, Version};
 use std::collections::BTreeMap;

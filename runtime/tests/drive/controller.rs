@@ -2,7 +2,7 @@
 //! threads or tasks, and a manual clock.
 
 use informer_core::controller::{Verdict, mapped};
-use informer_core::informer::manual::Change;
+use informer_core::informer::Change;
 use informer_core::listener::Notification;
 use informer_core::{DynamicObject, Key, Obj, Object, Resource, Version};
 use informer_runtime::Config;

@@ -2,8 +2,8 @@
 //! which input is refused, and how it stops.
 
 use informer_core::fifo::QueueKind;
+use informer_core::informer::Change;
 use informer_core::informer::Notice;
-use informer_core::informer::manual::Change;
 use informer_core::listener::Overflow;
 use informer_core::reflector::Phase;
 use informer_core::time::{Duration, Time};

@@ -4,7 +4,7 @@
 //! timeout on that thread only turns a hang into a failure.
 
 use super::*;
-use informer_core::informer::manual::Change;
+use informer_core::informer::Change;
 use informer_core::{LossyObjectMeta, Uid, Version};
 use informer_runtime::base::error::Refusal;
 use informer_runtime::informers::cache::mutation_detector::MutationCheck;

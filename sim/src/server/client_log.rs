@@ -7,8 +7,8 @@ use crate::fault::is_background;
 use crate::message::HttpRequest;
 use crate::object::Draft;
 use crate::status::Status;
+use informer_core::__private::wire::query_pairs;
 use informer_core::Key;
-use informer_core::wire::query_pairs;
 use serde_json::Value;
 
 /// The most reads, and the most warnings, that are kept for a caller that does not take them.

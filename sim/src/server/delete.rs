@@ -20,8 +20,8 @@ use crate::query::ListOptions;
 use crate::status::{Cause, Named, Status};
 use crate::text::members;
 use crate::validate::{FOREGROUND, ORPHAN};
+use informer_core::__private::wire::{query_pairs, rfc3339, rfc3339_seconds};
 use informer_core::object::{Key, Resource};
-use informer_core::wire::{query_pairs, rfc3339, rfc3339_seconds};
 use serde::Deserialize;
 use std::sync::Arc;
 

@@ -16,7 +16,7 @@ use crate::schema::normalize::{fill_defaults, prune, rewrite_quantities};
 use crate::schema::{Schema, take};
 use crate::status::{Cause, Named, Status};
 use informer_core::__private::number::parse_value;
-use informer_core::wire::query_pairs;
+use informer_core::__private::wire::query_pairs;
 use serde_json::{Value, json};
 
 /// The most `Warning` headers in one response.

@@ -10,9 +10,9 @@ use crate::shape::Shape;
 use crate::status::Status;
 use crate::table::{Objects, Selection, range};
 use crate::token::Token;
+use informer_core::__private::wire::query_pairs;
 use informer_core::object::Key;
 use informer_core::time::Duration;
-use informer_core::wire::query_pairs;
 use std::sync::Arc;
 
 /// The items of one page, and the continuation if there are more.

@@ -7,7 +7,7 @@ use crate::protobuf;
 use crate::query::ListOptions;
 use crate::status::Status;
 use crate::table::Table;
-use informer_core::wire::percent_decode;
+use informer_core::__private::wire::percent_decode;
 
 /// The key of [`Server::routes`].
 pub(super) fn of(group: &str, version: &str, plural: &str) -> String {

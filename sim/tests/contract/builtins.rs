@@ -2,8 +2,8 @@
 
 use crate::cases::{definition, version};
 use crate::support::{CM, World};
+use informer_core::__private::wire::rfc3339_seconds;
 use informer_core::Resource;
-use informer_core::wire::rfc3339_seconds;
 use informer_sim::__private::new_cluster;
 use informer_sim::{Config, Options, Server};
 use serde_json::json;

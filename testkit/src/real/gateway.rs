@@ -5,7 +5,7 @@ use super::lock;
 use crate::error::Error;
 use crate::objects::{Refusal, items, text};
 use informer_core::__private::number::parse_value;
-use informer_core::wire::{percent_decode, query_pairs};
+use informer_core::__private::wire::{percent_decode, query_pairs};
 use informer_core::{Key, Resource};
 use informer_sim::__private::ClientWarning;
 use informer_sim::HttpRequest;

@@ -168,7 +168,7 @@ pub(super) fn respond(
     headers: &Headers,
     mut body: impl Read,
 ) -> io::Result<()> {
-    let line = format!("HTTP/1.1 {status} {}", informer_core::wire::standard_reason(status));
+    let line = format!("HTTP/1.1 {status} {}", informer_core::__private::wire::standard_reason(status));
     let connection = if is_last(request) { "close" } else { "keep-alive" };
     client.write_all(
         head(&line, headers, &format!("transfer-encoding: chunked\r\nconnection: {connection}")).as_bytes(),

@@ -7,7 +7,7 @@ use super::gateway::{Gateway, Target, is_watch};
 use super::http::{is_last, respond};
 use super::lock;
 use super::servers::stable_listener;
-use informer_core::wire::query_pairs;
+use informer_core::__private::wire::query_pairs;
 use informer_sim::__private::{Effect, RequestReader, Rules, Subject, bind_again, injected_status};
 use informer_sim::HttpRequest;
 use std::io;

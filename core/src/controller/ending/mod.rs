@@ -21,7 +21,7 @@ mod tests;
 
 pub use end::End;
 
-use super::outcome::{Verdict, describe_failure};
+use super::outcome::{Verdict, failure_cause};
 use crate::object::Condition;
 use crate::operator::Readiness;
 use crate::operator::readiness::RECONCILE_FAILED;
@@ -184,15 +184,4 @@ pub(crate) enum AfterCleanup {
     GiveUp(String),
     /// It stays. With a deadline, the cleanup runs again after this delay at the latest.
     Wait(Option<Duration>),
-}
-
-/// Why a reconcile has failed, for a person who reads its parent.
-pub fn failure_cause(verdict: &Verdict) -> String {
-    match verdict {
-        Verdict::Retry(error) | Verdict::RetryAfter(error, _) | Verdict::GiveUp(error) => error.clone(),
-        Verdict::CutShort(deadline) => format!("the reconcile timed out after {deadline:?}"),
-        Verdict::Panicked(_) | Verdict::Unanswered | Verdict::Done | Verdict::RequeueAfter(_) => {
-            format!("the reconciler {}", describe_failure(verdict).unwrap_or_default())
-        }
-    }
 }

@@ -2,7 +2,7 @@
 
 use super::harness::{World, config, end_marker, event, list, status};
 use crate::__private::informer::{AnyMachine, DiscoveryCache, Relist};
-use crate::informer::{InformerConfig, Input, MultiNamespace, Notice, Output};
+use crate::informer::{InformerConfig, Input, Notice, Output, namespaces::MultiNamespace};
 use crate::object::{DynamicObject, Resource};
 use crate::reflector::{End, ListStrategy, Phase};
 use crate::store::Store;

@@ -6,6 +6,7 @@
 //! This module is plumbing for the adapters in this workspace and is not a stable API.
 
 mod connections;
+#[cfg(feature = "operator")]
 mod controller;
 mod dial;
 mod driver;
@@ -24,6 +25,7 @@ mod time_slice;
 pub(crate) mod version_check;
 
 pub use connections::{Connections, call};
+#[cfg(feature = "operator")]
 pub use controller::Workers;
 pub use dial::dial;
 pub use http1::{Http1Connection, Lost};

@@ -38,6 +38,7 @@ macro_rules! async_client {
         }
 
         $crate::client_api!(async);
+        #[cfg(feature = "operator")]
         $crate::__context_ext!(await);
 
         impl Client {

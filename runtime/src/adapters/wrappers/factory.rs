@@ -18,19 +18,7 @@ macro_rules! factory_methods {
             use $crate::base::sync::Arc;
             use $crate::base::sync::WaitGroup;
 
-            impl $crate::operators::testing::AnyFactory for Factory {
-                fn connect(config: $crate::Config) -> Result<Self, Error> {
-                    Client::connect(config).map(Factory::new)
-                }
-
-                fn start_informers(&self) {
-                    self.start();
-                }
-
-                fn core(&self) -> &$crate::informers::factory::FactoryCore {
-                    &self.inner.core
-                }
-            }
+            $crate::__any_factory!();
 
             impl Factory {
                 /// Creates a factory with default options. Nothing runs until [`start`](Self::start).

@@ -11,18 +11,27 @@
 //! Inside the macros, `$crate` is this crate and `crate` is the adapter.
 #![allow(clippy::crate_in_macro_def)]
 
+mod any_factory;
 mod client;
+#[cfg(feature = "operator")]
 mod context;
+#[cfg(feature = "operator")]
 mod controller;
+#[cfg(feature = "operator")]
 mod exploration;
 mod factory;
 mod informer;
 mod items;
+#[cfg(feature = "operator")]
 mod manager;
+#[cfg(feature = "operator")]
 mod operator;
+#[cfg(feature = "operator")]
 mod reconciler;
+#[cfg(feature = "operator")]
 mod sharding;
 mod standalone;
+#[cfg(feature = "operator")]
 mod tasks;
 
 /// Expands to a part of a doc example for the adapter being compiled: a `use` line, or the words that only async code has.

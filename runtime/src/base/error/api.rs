@@ -23,6 +23,7 @@ pub struct ApiError {
     /// The causes in the response, without the rejected values.
     pub(crate) causes: Option<String>,
     pub(crate) advice: Option<String>,
+    #[cfg(feature = "operator")]
     pub(crate) refusal: informer_core::__private::children::Refusal,
 }
 

@@ -4,7 +4,6 @@ mod api;
 mod behind;
 mod call;
 mod config;
-mod failure;
 mod feed;
 mod kind;
 
@@ -15,7 +14,7 @@ pub use feed::Refusal;
 pub use kind::ErrorKind;
 
 use informer_core::__private::informer::BUFFERING_ADVICE;
-use informer_core::informer::registry::Conflict;
+use informer_core::informer::Conflict;
 use informer_core::lister::TokenError;
 use informer_core::object::{KeyError, ParseResourceError};
 use informer_core::reflector::Failure;
@@ -371,8 +370,8 @@ mod tests {
     use crate::base::error::{Wanted, Why};
     use crate::client::api::ApiRequest;
     use crate::client::transport::error::Fault;
+    use informer_core::__private::registry::{Fingerprint, Registry, Scope};
     use informer_core::controller::ReconcileError;
-    use informer_core::informer::registry::{Fingerprint, Registry, Scope};
     use informer_core::lister::PageToken;
     use informer_core::reflector::ReflectorConfig;
     use informer_core::selector::LabelSelector;

@@ -1,10 +1,13 @@
 //! [`Observed`]: the events that an observer receives.
 
 use super::child_change::ChildChange;
+#[cfg(feature = "operator")]
 use super::election::ElectionEvent;
 use crate::base::error::Lagging;
 use informer_core::Escaped;
-use informer_core::controller::{Finished, Overdue, OwnerScopeError, Verdict};
+#[cfg(feature = "operator")]
+use informer_core::controller::OwnerScopeError;
+use informer_core::controller::{Finished, Overdue, Verdict};
 use informer_core::informer::Notice;
 use informer_core::listener::Notification;
 use informer_core::store::BadItem;
@@ -72,6 +75,7 @@ pub enum Observed<'a> {
         died: bool,
     },
     /// An object has an invalid owner reference, so no key was enqueued. Reported for each change to the object.
+    #[cfg(feature = "operator")]
     OwnerScope(&'a OwnerScopeError),
     /// A [`MutationCheck`](crate::informers::cache::mutation_detector::MutationCheck) found that a cached object was modified.
     Mutated {
@@ -116,6 +120,7 @@ pub enum Observed<'a> {
     /// A failure to save refreshed OIDC tokens is logged in the same way, but reaches no observer.
     Ignored(&'a str),
     /// Something changed in a leader election.
+    #[cfg(feature = "operator")]
     Election {
         /// The Lease.
         lease: KeyRef<'a>,
@@ -354,8 +359,10 @@ impl Observed<'_> {
             | Observed::StatusRewritten { .. }
             | Observed::HandlerStuck { .. }
             | Observed::HandlerOverflowed { .. }
-            | Observed::OwnerScope(_)
             | Observed::Ignored(_) => true,
+            #[cfg(feature = "operator")]
+            Observed::OwnerScope(_) => true,
+            #[cfg(feature = "operator")]
             Observed::Election { event, .. } => event.is_failure(),
             Observed::Request(_)
             | Observed::SlowHandler { .. }
@@ -406,6 +413,7 @@ impl Observed<'_> {
                  shut down; request the informer again, start another controller with it, and call start(); if the \
                  runtime has shut down, do so on a new factory"
             ),
+            #[cfg(feature = "operator")]
             Observed::OwnerScope(fault) => write!(f, "{fault}"),
             Observed::Mutated { subject, key, version } => write!(
                 f,
@@ -447,6 +455,7 @@ impl Observed<'_> {
                 "the factory's async runtime has shut down, so its caches are no longer updated; create a new \
                  factory, and start it on a runtime that keeps running",
             ),
+            #[cfg(feature = "operator")]
             Observed::Election { lease, event } => write!(f, "Lease {lease}: {event}"),
             Observed::CachesBehind { informers } => {
                 f.write_str("not reconciling until the caches have caught up")?;

@@ -1,6 +1,7 @@
 //! Reports requests, phases, failures and panics to an observer and to `tracing`.
 
 mod child_change;
+#[cfg(feature = "operator")]
 mod election;
 mod event;
 pub(crate) mod panics;
@@ -12,6 +13,7 @@ pub use crate::base::clock::WallClock;
 #[doc(hidden)]
 pub use crate::base::clock::{AsyncRuntime, Clock, random_seed};
 pub use child_change::{ChildAction, ChildChange};
+#[cfg(feature = "operator")]
 pub use election::ElectionEvent;
 pub use event::{Awaited, HandlerCall, Observed};
 

@@ -6,7 +6,7 @@
 use crate::base::error::ConfigError;
 use crate::base::guard;
 use crate::base::observe::Observed;
-use informer_core::__private::controller::failure_cause;
+use informer_core::__private::errors::failure_cause;
 use informer_core::controller::Run;
 use informer_core::informer::Notice;
 use informer_core::reflector::{Failure, Phase};
@@ -37,6 +37,7 @@ pub(crate) fn observed(observed: &Observed<'_>) {
             catching_panic(|| tracing::warn!(server, "{observed}"));
         }
         Observed::SavedAhead { .. } | Observed::KeyHeld { .. } => catching_panic(|| tracing::warn!("{observed}")),
+        #[cfg(feature = "operator")]
         Observed::Election { .. } if !observed.is_failure() => catching_panic(|| tracing::info!("{observed}")),
         Observed::Reconcile(finished) => catching_panic(|| {
             let controller = Some(&*finished.controller).filter(|name| !name.is_empty());
@@ -48,8 +49,9 @@ pub(crate) fn observed(observed: &Observed<'_>) {
                 tracing::debug!(controller, "{observed}");
             }
         }),
-        Observed::Election { .. }
-        | Observed::Overdue(_)
+        #[cfg(feature = "operator")]
+        Observed::Election { .. } | Observed::OwnerScope(_) => catching_panic(|| tracing::warn!("{observed}")),
+        Observed::Overdue(_)
         | Observed::ControllerWaits { .. }
         | Observed::ControllerStopped { .. }
         | Observed::ReconcileSkipped { .. }
@@ -63,7 +65,6 @@ pub(crate) fn observed(observed: &Observed<'_>) {
         | Observed::SlowReconcile { .. }
         | Observed::ChildRewritten { .. }
         | Observed::StatusRewritten { .. }
-        | Observed::OwnerScope(_)
         | Observed::HandlerPanic { .. }
         | Observed::HandlerDisconnected { .. }
         | Observed::Ignored(_)

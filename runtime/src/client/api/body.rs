@@ -8,7 +8,7 @@ use serde_json::value::RawValue;
 use std::collections::BTreeMap;
 use std::io::{self, Write};
 
-pub(super) fn encode(body: &(impl Serialize + ?Sized)) -> serde_json::Result<Vec<u8>> {
+pub(crate) fn encode(body: &(impl Serialize + ?Sized)) -> serde_json::Result<Vec<u8>> {
     encode_erased(&body)
 }
 
@@ -20,33 +20,33 @@ fn encode_erased(body: &dyn erased_serde::Serialize) -> serde_json::Result<Vec<u
 
 /// The top-level fields of a JSON object, with their values left as text.
 #[derive(Default, Serialize)]
-pub(super) struct Fields(BTreeMap<String, Box<RawValue>>);
+pub(crate) struct Fields(BTreeMap<String, Box<RawValue>>);
 
 impl Fields {
     /// Parses a request body. `None` if `json` is not an object.
-    pub(super) fn parse(json: &[u8]) -> Option<Self> {
+    pub(crate) fn parse(json: &[u8]) -> Option<Self> {
         serde_json::from_slice(json).ok().map(Fields)
     }
 
     /// The JSON of a field; `None` if it is absent, null or an empty string.
-    pub(super) fn get(&self, name: &str) -> Option<&str> {
+    pub(crate) fn get(&self, name: &str) -> Option<&str> {
         self.0.get(name).map(|value| value.get()).filter(|json| !matches!(*json, "null" | "\"\""))
     }
 
-    pub(super) fn set(&mut self, name: &str, value: &impl Serialize) -> serde_json::Result<()> {
+    pub(crate) fn set(&mut self, name: &str, value: &impl Serialize) -> serde_json::Result<()> {
         self.0.insert(name.into(), serde_json::value::to_raw_value(value)?);
         Ok(())
     }
 
-    pub(super) fn remove(&mut self, names: &[&str]) {
+    pub(crate) fn remove(&mut self, names: &[&str]) {
         self.0.retain(|name, _| !names.contains(&name.as_str()));
     }
 
-    pub(super) fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    pub(super) fn set_if_missing(&mut self, name: &str, value: &str) -> serde_json::Result<()> {
+    pub(crate) fn set_if_missing(&mut self, name: &str, value: &str) -> serde_json::Result<()> {
         if self.get(name).is_none() { self.set(name, &value) } else { Ok(()) }
     }
 }

@@ -1,8 +1,8 @@
 //! [`set_condition`]: updates `status.conditions` using the system time.
 
 use crate::base::clock::system_wall_clock;
+use informer_core::__private::wire::rfc3339;
 use informer_core::object::{Condition, StatusCondition};
-use informer_core::wire::rfc3339;
 
 /// Adds a condition to a list, or replaces the entry of its type. Returns true if the list changed.
 ///

@@ -10,9 +10,9 @@
 
 use super::call::{Call, TooLarge, append};
 use super::operation::{Decoder, Operation};
-use super::plan_log::PlanEntry;
-use super::planned_write::{Next, PlannedWrite};
+use super::plan_hook::{Interception, Next, PlanHook, PlannedCall};
 use super::report::{RequestReport, Written};
+use super::request::ApiRequest;
 use super::scope::RequestScope;
 use super::server_wait::ServerWait;
 use super::settings::ClientSettings;
@@ -26,7 +26,6 @@ use crate::client::transport::request::Outgoing;
 use crate::client::transport::send_gate::SendGate;
 use http::header::{ACCEPT_ENCODING, HeaderValue};
 use informer_core::__private::errors::may_be_applied;
-use informer_core::__private::plan::restrict_status;
 use informer_core::rng::Rng;
 use informer_core::wire::{Body, Head, Status};
 use std::panic::AssertUnwindSafe;
@@ -63,21 +62,16 @@ pub struct Execution<R> {
     /// Kept through the delay before a retry, or a server that sheds load would get more reconciles for it.
     waits: Vec<ServerWait>,
     scopes: AssertUnwindSafe<Vec<Arc<dyn RequestScope>>>,
-    mode: AssertUnwindSafe<Mode>,
+    /// The plan of the reconcile that made the call.
+    plan: AssertUnwindSafe<Option<Arc<dyn PlanHook>>>,
+    /// Set once the plan has replaced the request.
+    planned: AssertUnwindSafe<Option<Box<dyn PlannedCall>>>,
 }
 
 /// The attempt that the adapter is sending.
 struct InFlight {
     started: Instant,
     gate: Arc<SendGate>,
-}
-
-/// Whether a call belongs to a plan.
-enum Mode {
-    /// The request is unchanged so far. Holds the plan of the current reconcile, if that has one.
-    Unchanged(Option<PlanEntry>),
-    /// The request was replaced with a dry run.
-    DryRun(Box<PlannedWrite>),
 }
 
 /// What the adapter does next.
@@ -92,7 +86,8 @@ pub enum Step {
 pub struct Attempt {
     call: Call,
     gate: Arc<SendGate>,
-    is_in_plan: bool,
+    /// In a plan, removes the values from warnings.
+    warning_filter: Option<fn(&str) -> String>,
     /// Adds the warnings about a dry run to the plan.
     warning_listener: Option<WarningListener>,
     /// When the call times out.
@@ -113,8 +108,8 @@ impl Attempt {
     pub fn outgoing(&self, config: &Config) -> Result<Outgoing, Error> {
         let mut outgoing = self.call.outgoing(config)?;
         outgoing.gate = Some(Arc::clone(&self.gate));
-        if self.is_in_plan {
-            outgoing.warnings.restrict(self.warning_listener.clone());
+        if let Some(filter) = self.warning_filter {
+            outgoing.warnings.restrict(filter, self.warning_listener.clone());
         }
         if !config.disable_compression {
             outgoing.head.headers_mut().insert(ACCEPT_ENCODING, HeaderValue::from_static("gzip"));
@@ -197,7 +192,8 @@ impl<R> Execution<R> {
             tracked,
             waits: Vec::new(),
             scopes: AssertUnwindSafe(scopes),
-            mode: AssertUnwindSafe(Mode::Unchanged(plan)),
+            plan: AssertUnwindSafe(plan),
+            planned: AssertUnwindSafe(None),
         }
     }
 
@@ -237,11 +233,8 @@ impl<R> Execution<R> {
         Ok(Step::Send(Attempt {
             call: self.call.clone(),
             gate,
-            is_in_plan: self.is_in_plan(),
-            warning_listener: match &*self.mode {
-                Mode::DryRun(write) => write.warning_listener(),
-                Mode::Unchanged(_) => None,
-            },
+            warning_filter: self.plan().map(|plan| plan.warning_filter()),
+            warning_listener: self.planned.as_ref().and_then(|call| call.warning_listener()),
             deadline: self.deadline,
             cancellation,
         }))
@@ -275,22 +268,24 @@ impl<R> Execution<R> {
         }
         if (200..300).contains(&code) {
             let replacement = match self.report_to_plan(Ok(body)) {
-                Next::Write => return Ok(None),
+                Next::Write(_) => return Ok(None),
                 Next::Return(replacement) => replacement,
             };
             let body = replacement.as_ref().unwrap_or(body);
             let mut result = (self.decode)(&self.call.request, code, body);
             // The response to a delete can report a failure with the code 200.
-            if let (Err(Error::Api(error)), true) = (&mut result, self.is_in_plan()) {
-                restrict_status(&mut error.status, body);
+            if let Err(Error::Api(error)) = &mut result
+                && let Some(plan) = self.plan()
+            {
+                plan.restrict_status(&mut error.status, body);
             }
             return result.map(Some);
         }
         let mut error = ApiError::from_response(&self.call.request, code, body);
         error.status.retry_after = response.retry_after();
-        if self.is_in_plan() {
+        if let Some(plan) = self.plan() {
             // The error reaches the plan and the log as text, through the reconciler.
-            restrict_status(&mut error.status, body);
+            plan.restrict_status(&mut error.status, body);
             error.causes = None;
         }
         let at_once = (response.head.retry_after.as_deref() == Some("0")).then_some(Duration::ZERO);
@@ -300,7 +295,7 @@ impl<R> Execution<R> {
         self.retry_delay = error.status.retry_after.or(at_once).filter(|delay| retryable && *delay < left);
         if self.retry_delay.is_none() {
             return match self.report_to_plan(Err(&error)) {
-                Next::Write => Ok(None),
+                Next::Write(_) => Ok(None),
                 Next::Return(_) => Err(error.into()),
             };
         }
@@ -309,32 +304,31 @@ impl<R> Execution<R> {
         Ok(None)
     }
 
-    /// True also for the reads of a plan.
-    fn is_in_plan(&self) -> bool {
-        !matches!(*self.mode, Mode::Unchanged(None)) || self.settings.plan.is_on()
+    /// The plan that the call belongs to, even if it only reads.
+    fn plan(&self) -> Option<Arc<dyn PlanHook>> {
+        self.plan.clone().or_else(|| self.settings.plan.plan())
     }
 
     /// Keeps a plan from writing. It is checked for each attempt, because the call may be older than the plan.
     fn enforce_plan(&mut self) -> Result<(), Error> {
-        let Mode::Unchanged(of_reconcile) = &*self.mode else { return Ok(()) };
-        let plan = of_reconcile.clone().or_else(|| self.settings.plan.entry());
-        let Some(plan) = plan else { return Ok(()) };
-        if self.call.request.is_harmless() {
-            return Ok(());
+        if self.planned.is_none()
+            && let Some(plan) = self.plan()
+            && let Some(interception) = plan.intercept(&self.call.request).transpose()
+        {
+            self.tracked = None;
+            let Interception { first_request, call } = interception?;
+            self.call = Call::new(first_request);
+            *self.planned = Some(call);
         }
-        self.tracked = None;
-        let (request, write) = PlannedWrite::start(plan, &self.call.request)?;
-        self.call = Call::new(request);
-        *self.mode = Mode::DryRun(write);
         Ok(())
     }
 
     /// Passes a final response to the plan. After that of the read, it prepares the dry run.
     fn report_to_plan(&mut self, response: Result<&[u8], &ApiError>) -> Next {
-        let Mode::DryRun(write) = &mut *self.mode else { return Next::Return(None) };
-        let next = write.responded(response);
-        if matches!(next, Next::Write) {
-            self.call = Call::new(write.dry_run());
+        let Some(planned) = &mut *self.planned else { return Next::Return(None) };
+        let next = planned.responded(response);
+        if let Next::Write(dry_run) = &next {
+            self.call = Call::new(ApiRequest::clone(dry_run));
         }
         next
     }

@@ -17,23 +17,23 @@ const PARTIAL_KIND: &str = "\"PartialObjectMetadata\"";
 
 impl ApiRequest {
     /// Requests only metadata if `T` reads nothing else.
-    pub(super) fn accepting<T: Object>(self) -> Self {
+    pub(crate) fn accepting<T: Object>(self) -> Self {
         if T::is_metadata_only() { self.accepting_metadata() } else { self }
     }
 
-    pub(super) fn accepting_metadata(self) -> Self {
+    pub(crate) fn accepting_metadata(self) -> Self {
         let is_list = self.verb == Verb::List || self.is_collection_delete();
         ApiRequest { accept: if is_list { ACCEPT_LIST } else { ACCEPT_OBJECT }, ..self }
     }
 
     /// Undoes [`accepting`](Self::accepting), for a response that is decoded as another type.
-    pub(super) fn accepting_whole_objects(self) -> Self {
+    pub(crate) fn accepting_whole_objects(self) -> Self {
         if matches!(self.accept, ACCEPT_OBJECT | ACCEPT_LIST) { ApiRequest { accept: JSON, ..self } } else { self }
     }
 
     /// Refuses an update whose body, of type `B`, is a `MetadataOnly` or kube's `PartialObjectMeta`. For another write,
     /// removes the kind `PartialObjectMetadata`, which the server would reject.
-    pub(super) fn check_partial_body<B: ?Sized>(self) -> Result<Self, Error> {
+    pub(crate) fn check_partial_body<B: ?Sized>(self) -> Result<Self, Error> {
         // The search saves parsing every body.
         let may_be_partial = str::from_utf8(&self.body).is_ok_and(|body| body.contains(PARTIAL_KIND));
         let fields = may_be_partial.then(|| Fields::parse(&self.body)).flatten();
@@ -48,7 +48,7 @@ impl ApiRequest {
     }
 
     /// Refuses an update through the API of a metadata-only `T`, unless `body` is a whole object.
-    pub(super) fn check_update<T: Object>(self, body: &(impl Serialize + ?Sized)) -> Result<Self, Error> {
+    pub(crate) fn check_update<T: Object>(self, body: &(impl Serialize + ?Sized)) -> Result<Self, Error> {
         if !T::is_metadata_only() {
             return Ok(self);
         }

@@ -17,6 +17,7 @@
 
 use super::ApiRequest;
 use crate::base::error::ApiError;
+#[cfg(feature = "operator")]
 use informer_core::__private::children::Refusal;
 use informer_core::__private::errors::{MessageOrigin, redact};
 use informer_core::reflector::check_installed;
@@ -29,6 +30,7 @@ const MAX_CAUSES_CHARS: usize = 400;
 impl ApiError {
     /// The error for a `status` received in response to `request`. A Secret's values are removed from its message.
     pub fn new(request: &ApiRequest, mut status: Status) -> Self {
+        #[cfg(feature = "operator")]
         let refusal = Refusal::of(&status, &request.name, &[]);
         status.message = if is_about_secrets(request) {
             redact(&status.message, MessageOrigin::Secret(&secret_contents(request)))
@@ -36,14 +38,28 @@ impl ApiError {
             redact(&status.message, MessageOrigin::Server)
         };
         let advice = not_found_advice(request, &status).or_else(|| owner_reference_advice(&status));
-        ApiError { request: request.describe(), status, name: request.name.clone(), causes: None, advice, refusal }
+        ApiError {
+            request: request.describe(),
+            status,
+            name: request.name.clone(),
+            causes: None,
+            advice,
+            #[cfg(feature = "operator")]
+            refusal,
+        }
     }
 
     /// The error for a response to `request`. The body need not be a Status.
     pub fn from_response(request: &ApiRequest, code: u16, body: &[u8]) -> Self {
         let status = Status::from_response(code, body);
+        #[cfg(feature = "operator")]
         let refusal = Refusal::of(&status, &request.name, body);
-        ApiError { refusal, causes: causes(request, body), ..ApiError::new(request, status) }
+        ApiError {
+            #[cfg(feature = "operator")]
+            refusal,
+            causes: causes(request, body),
+            ..ApiError::new(request, status)
+        }
     }
 }
 

@@ -1,12 +1,9 @@
 //! [`RequestReport`]: what a request hook learns about each finished request.
 
 use super::request::ApiRequest;
-use super::tracked_write::TargetPath;
-use informer_core::__private::needs::{Access, Permission};
 use informer_core::object::StringMap;
 use informer_core::wire::Verb;
 use informer_core::{Key, Resource, Uid, Version};
-use percent_encoding::percent_decode_str;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use std::borrow::Cow;
@@ -36,41 +33,6 @@ pub struct RequestReport {
     pub(crate) target: String,
     /// The kind of the requested resource; empty if it is not known.
     pub(crate) kind: Cow<'static, str>,
-}
-
-impl RequestReport {
-    /// The permissions that RBAC requires for the request. A path outside the resources, such as `/version`, has none.
-    pub(crate) fn permissions(&self) -> Vec<Permission> {
-        let Some(path) = TargetPath::parse(&self.target) else { return Vec::new() };
-        let is_watch = || self.target.split(['?', '&']).any(|pair| matches!(pair, "watch=true" | "watch=1"));
-        let verbs: &[&str] = match (self.method, path.name) {
-            ("POST", _) => &["create"],
-            ("PUT", _) => &["update"],
-            // An apply that has created the object.
-            ("PATCH", _) if self.code == Some(201) => &["patch", "create"],
-            ("PATCH", _) => &["patch"],
-            ("DELETE", "") => &["deletecollection"],
-            ("DELETE", _) => &["delete"],
-            (_, "") if is_watch() => &["watch"],
-            (_, "") => &["list"],
-            (_, _) => &["get"],
-        };
-        let resource = match path.subresource {
-            "" => path.plural.into(),
-            subresource => format!("{}/{subresource}", path.plural),
-        };
-        let name = percent_decode_str(path.name).decode_utf8_lossy();
-        let permission = |verb: &&str| Permission {
-            namespace: path.namespace.into(),
-            access: Access {
-                group: path.group.into(),
-                resource: resource.clone(),
-                name: name.to_string(),
-                verb: verb.to_string(),
-            },
-        };
-        verbs.iter().map(permission).collect()
-    }
 }
 
 /// The object that a request wrote.
@@ -120,14 +82,14 @@ struct Metadata {
 }
 
 impl ApiRequest {
-    pub(super) fn written_resource(&self) -> Option<&Resource> {
+    pub(crate) fn written_resource(&self) -> Option<&Resource> {
         (self.is_write() && !self.dry_run && !self.resource.plural.is_empty()).then_some(&self.resource)
     }
 }
 
 impl Written {
     /// Reads the written object from a response. `None` unless it is a successful write to one object.
-    pub(super) fn read(request: &ApiRequest, code: u16, body: &[u8]) -> Option<Self> {
+    pub(crate) fn read(request: &ApiRequest, code: u16, body: &[u8]) -> Option<Self> {
         if request.written_resource().is_none() || !(200..300).contains(&code) {
             return None;
         }

@@ -11,7 +11,7 @@ use informer_core::{Key, KeyRef, Resource};
 use serde::Serialize;
 use std::fmt;
 
-pub(super) const JSON: &str = "application/json";
+pub(crate) const JSON: &str = "application/json";
 
 /// The method, target and body of one API call.
 #[derive(Clone)]
@@ -25,14 +25,14 @@ pub struct ApiRequest {
     /// The body; empty for a read.
     pub body: Vec<u8>,
     /// Has an empty plural for a raw request.
-    pub(super) resource: Resource,
-    pub(super) namespace: String,
+    pub(crate) resource: Resource,
+    pub(crate) namespace: String,
     /// Empty for a request to the collection, which includes a create.
-    pub(super) name: String,
+    pub(crate) name: String,
     /// Empty for the object itself.
-    pub(super) subresource: String,
-    pub(super) dry_run: bool,
-    pub(super) accept: &'static str,
+    pub(crate) subresource: String,
+    pub(crate) dry_run: bool,
+    pub(crate) accept: &'static str,
 }
 
 impl ApiRequest {
@@ -92,12 +92,12 @@ impl ApiRequest {
         !self.is_write()
     }
 
-    pub(super) fn is_write(&self) -> bool {
+    pub(crate) fn is_write(&self) -> bool {
         self.verb.method() != "GET"
     }
 
     /// True if sending it twice could create two objects, or add or remove two items of a list.
-    pub(super) fn could_take_effect_twice(&self) -> bool {
+    pub(crate) fn could_take_effect_twice(&self) -> bool {
         if self.dry_run || self.body.is_empty() {
             return false;
         }
@@ -110,11 +110,11 @@ impl ApiRequest {
         metadata.get("name").is_none() && metadata.get("generateName").is_some()
     }
 
-    pub(super) fn is_collection_delete(&self) -> bool {
+    pub(crate) fn is_collection_delete(&self) -> bool {
         self.verb == Verb::Delete && self.name.is_empty() && !self.resource.plural.is_empty()
     }
 
-    pub(super) fn raw(verb: Verb, target: String) -> Self {
+    pub(crate) fn raw(verb: Verb, target: String) -> Self {
         ApiRequest {
             verb,
             target,
@@ -135,7 +135,7 @@ impl ApiRequest {
     }
 
     /// A request to a collection. Only a list may span all namespaces.
-    pub(super) fn collection(verb: Verb, resource: &Resource, namespace: &str) -> Result<Self, Error> {
+    pub(crate) fn collection(verb: Verb, resource: &Resource, namespace: &str) -> Result<Self, Error> {
         let request = Self::unchecked(verb, resource, namespace);
         if verb != Verb::List || !namespace.is_empty() {
             path::check_namespace(resource, namespace).map_err(|why| request.invalid(why))?;
@@ -144,7 +144,7 @@ impl ApiRequest {
     }
 
     /// A request to an object or to one of its subresources.
-    pub(super) fn object(
+    pub(crate) fn object(
         verb: Verb,
         resource: &Resource,
         key: KeyRef<'_>,
@@ -164,21 +164,21 @@ impl ApiRequest {
     }
 
     /// Adds a query parameter unless its value is empty.
-    pub(super) fn with_query(mut self, name: &str, value: &str) -> Self {
+    pub(crate) fn with_query(mut self, name: &str, value: &str) -> Self {
         if !value.is_empty() {
             path::push_query(&mut self.target, name, value);
         }
         self
     }
 
-    pub(super) fn with_json(mut self, body: &(impl Serialize + ?Sized)) -> Result<Self, Error> {
+    pub(crate) fn with_json(mut self, body: &(impl Serialize + ?Sized)) -> Result<Self, Error> {
         self.check_body_type(std::any::type_name_of_val(body))?;
         self.body = body::encode(body).map_err(|error| self.unserializable(error))?;
         Ok(self)
     }
 
     /// Sets the body to an object, and adds the identifying fields that a user's type may lack.
-    pub(super) fn with_object<B: Serialize + ?Sized>(self, object: &B) -> Result<Self, Error> {
+    pub(crate) fn with_object<B: Serialize + ?Sized>(self, object: &B) -> Result<Self, Error> {
         let request = self.with_json(object)?.check_partial_body::<B>()?;
         // Other subresources have kinds of their own, such as Scale.
         if !matches!(&*request.subresource, "" | "status") {
@@ -208,7 +208,7 @@ impl ApiRequest {
         Ok(())
     }
 
-    pub(super) fn with_patch<B: Serialize + ?Sized>(mut self, kind: PatchType, patch: &B) -> Result<Self, Error> {
+    pub(crate) fn with_patch<B: Serialize + ?Sized>(mut self, kind: PatchType, patch: &B) -> Result<Self, Error> {
         self.content_type = kind.content_type();
         if kind == PatchType::Apply {
             self.with_object(patch)
@@ -217,7 +217,7 @@ impl ApiRequest {
         }
     }
 
-    pub(super) fn with_delete_options(mut self, options: &DeleteOptions, dry_run: bool) -> Result<Self, Error> {
+    pub(crate) fn with_delete_options(mut self, options: &DeleteOptions, dry_run: bool) -> Result<Self, Error> {
         self.dry_run = dry_run;
         match options.for_resource(&self.resource).body(dry_run).map_err(|why| self.invalid(why))? {
             Some(body) => self.with_json(&body),
@@ -226,7 +226,7 @@ impl ApiRequest {
     }
 
     /// The error for a request that is rejected before it is sent.
-    pub(super) fn invalid(&self, why: impl fmt::Display) -> Error {
+    pub(crate) fn invalid(&self, why: impl fmt::Display) -> Error {
         Error::not_sent(self.describe(), shorten(&why.to_string()), None)
     }
 

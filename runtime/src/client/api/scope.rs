@@ -1,6 +1,6 @@
 //! [`RequestScope`]: a write fence and request hook for all calls that start inside a closure, whatever their client.
 
-use super::plan_log::PlanEntry;
+use super::plan_hook::PlanHook;
 use super::report::{RequestReport, Written};
 use super::server_wait::ServerWait;
 use super::tracked_write::WriteCallback;
@@ -69,7 +69,7 @@ pub trait RequestScope: Send + Sync {
     #[doc(hidden)]
     fn redact(&self, _note: &mut String) {}
     /// If the calls belong to a plan, their writes become dry runs, and are recorded here.
-    fn plan(&self) -> Option<PlanEntry> {
+    fn plan(&self) -> Option<Arc<dyn PlanHook>> {
         None
     }
 }
@@ -97,7 +97,7 @@ pub(crate) fn current() -> Option<Arc<dyn RequestScope>> {
 }
 
 /// The gate of a request. Its error has the [reason](RequestScope::refusal) of one of `scopes`.
-pub(super) fn send_gate(fences: Vec<WriteFence>, scopes: &[Arc<dyn RequestScope>]) -> Arc<SendGate> {
+pub(crate) fn send_gate(fences: Vec<WriteFence>, scopes: &[Arc<dyn RequestScope>]) -> Arc<SendGate> {
     let scopes = if fences.is_empty() { Vec::new() } else { scopes.to_vec() };
     let explain = move || scopes.iter().find_map(|scope| scope.refusal());
     Arc::new(SendGate::new(fences, Box::new(explain)))

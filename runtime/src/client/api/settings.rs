@@ -1,7 +1,7 @@
 //! [`ClientSettings`]: everything in a client except its connections.
 
 use super::event_queue::EventQueues;
-use super::plan_log::PlanSwitch;
+use super::plan_hook::PlanSwitch;
 use super::report::RequestHook;
 use super::scope::RequestScope;
 use crate::base::sync::{Mutex, deadline};
@@ -42,7 +42,7 @@ impl RefUnwindSafe for ClientSettings {}
 impl ClientSettings {
     /// True if this client, or the reconcile on the current thread, belongs to a plan.
     pub fn is_planning(&self) -> bool {
-        self.plan.is_on() || super::scope::current().is_some_and(|scope| scope.plan().is_some())
+        self.plan.plan().is_some() || super::scope::current().is_some_and(|scope| scope.plan().is_some())
     }
 }
 

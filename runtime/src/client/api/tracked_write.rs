@@ -30,7 +30,7 @@ pub enum WriteOutcome {
 pub type WriteCallback = Box<dyn FnOnce(&WriteTarget, &WriteOutcome) + Send + Sync>;
 
 /// One call with all of its retries. Dropping it reports the outcome, so a cancelled call is reported too.
-pub(super) struct TrackedWrite {
+pub(crate) struct TrackedWrite {
     target: WriteTarget,
     callbacks: Vec<WriteCallback>,
     outcome: WriteOutcome,
@@ -42,7 +42,7 @@ pub(super) struct TrackedWrite {
 impl TrackedWrite {
     /// Reports the start of a write. Returns `None`, without consuming `callbacks`, if the request changes no
     /// collection.
-    pub(super) fn start(
+    pub(crate) fn start(
         request: &ApiRequest,
         server: &Arc<str>,
         callbacks: impl Iterator<Item = WriteCallback>,
@@ -66,11 +66,11 @@ impl TrackedWrite {
         })
     }
 
-    pub(super) fn sending(&mut self, gate: &Arc<SendGate>) {
+    pub(crate) fn sending(&mut self, gate: &Arc<SendGate>) {
         self.in_flight = Some(Arc::clone(gate));
     }
 
-    pub(super) fn responded(&mut self, code: u16, body: &[u8], is_unknown: bool, written: Option<Written>) {
+    pub(crate) fn responded(&mut self, code: u16, body: &[u8], is_unknown: bool, written: Option<Written>) {
         self.in_flight = None;
         let is_success = (200..300).contains(&code);
         if is_unknown {
@@ -110,18 +110,18 @@ fn is_empty_list(body: &[u8]) -> bool {
 }
 
 /// The segments of a request target, of which missing ones are empty. Raw requests have nothing else to go by.
-pub(super) struct TargetPath<'a> {
-    pub(super) group: &'a str,
-    pub(super) version: &'a str,
-    pub(super) namespace: &'a str,
-    pub(super) plural: &'a str,
-    pub(super) name: &'a str,
-    pub(super) subresource: &'a str,
+pub(crate) struct TargetPath<'a> {
+    pub(crate) group: &'a str,
+    pub(crate) version: &'a str,
+    pub(crate) namespace: &'a str,
+    pub(crate) plural: &'a str,
+    pub(crate) name: &'a str,
+    pub(crate) subresource: &'a str,
 }
 
 impl<'a> TargetPath<'a> {
     /// Splits a request target into its segments. Returns `None` if it is not in a collection.
-    pub(super) fn parse(target: &'a str) -> Option<Self> {
+    pub(crate) fn parse(target: &'a str) -> Option<Self> {
         let segments: Vec<_> = target.split('?').next()?.split('/').filter(|segment| !segment.is_empty()).collect();
         let (group, version, rest) = match segments.as_slice() {
             ["api", version, rest @ ..] => ("", *version, rest),

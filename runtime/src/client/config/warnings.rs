@@ -2,7 +2,6 @@
 
 use crate::base::guard;
 use informer_core::__private::errors::{MessageOrigin, redact};
-use informer_core::__private::plan::restrict_warning;
 use informer_core::Escaped;
 use serde_json::Value;
 use std::collections::HashSet;
@@ -28,8 +27,8 @@ pub(crate) struct Warnings {
     shared: Arc<Shared>,
     /// The contents of the Secret that the request is about. An admission policy may quote them.
     secret: Option<Arc<Value>>,
-    /// The request is part of a plan, which shows no values.
-    is_restricted: bool,
+    /// Set if the request is part of a plan, which shows no values.
+    filter: Option<fn(&str) -> String>,
     /// Receives each warning of this request, even one that was reported before.
     listener: Option<WarningListener>,
 }
@@ -52,9 +51,9 @@ impl Warnings {
         self.secret = Some(Arc::new(secret));
     }
 
-    /// Reports only the parts of the warnings that are known to have no values, and passes them to `listener` too.
-    pub(crate) fn restrict(&mut self, listener: Option<WarningListener>) {
-        self.is_restricted = true;
+    /// Reports only the parts of the warnings that `filter` returns, and passes them to `listener` too.
+    pub(crate) fn restrict(&mut self, filter: fn(&str) -> String, listener: Option<WarningListener>) {
+        self.filter = Some(filter);
         self.listener = listener;
     }
 
@@ -62,10 +61,10 @@ impl Warnings {
     pub(crate) fn report<'h>(&self, headers: impl IntoIterator<Item = (&'h str, &'h [u8])>) {
         let values = headers.into_iter().filter(|(name, _)| name.eq_ignore_ascii_case("warning"));
         let texts = values.flat_map(|(_, value)| parse(&String::from_utf8_lossy(value)));
-        let redacted = texts.map(|text| match &self.secret {
-            _ if self.is_restricted => restrict_warning(&text),
-            Some(secret) => redact(&text, MessageOrigin::Secret(secret)),
-            None => text,
+        let redacted = texts.map(|text| match (self.filter, &self.secret) {
+            (Some(filter), _) => filter(&text),
+            (None, Some(secret)) => redact(&text, MessageOrigin::Secret(secret)),
+            (None, None) => text,
         });
         for text in redacted {
             if let Some(listener) = &self.listener {

@@ -15,7 +15,7 @@ use crate::client::config::{
 };
 use fluent_uri::{Uri, UriRef};
 use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, USER_AGENT};
-use informer_core::credentials::REFRESH_MARGIN;
+use informer_core::__private::credentials::REFRESH_MARGIN;
 use percent_encoding::utf8_percent_encode;
 use serde::Deserialize;
 use std::io::{self, Read, Write};

@@ -1,6 +1,6 @@
 //! Shows a program's own writes on top of a cache until the cache catches up.
 //!
-//! This wraps [`informer_core::lister::overlay`] in a lock. Each `OwnWrites` is independent and is shared by its
+//! This wraps [`informer_core::__private::overlay`] in a lock. Each `OwnWrites` is independent and is shared by its
 //! clones. One per controller is typical.
 
 #[cfg(all(test, shuttle))]
@@ -10,8 +10,10 @@ use crate::base::guard::{drop_catching_panic, drop_each};
 use crate::base::sync::{Arc, Mutex};
 use crate::client::api::Deletion;
 use crate::informers::cache::store::SharedStore;
-use informer_core::lister::overlay::{Overlay, OverlayError, Settled, Standing};
-use informer_core::lister::{Detached, Lister};
+use informer_core::__private::lister::Detached;
+use informer_core::__private::overlay::{Overlay, Standing};
+use informer_core::lister::Lister;
+use informer_core::lister::{OverlayError, Settled};
 use informer_core::selector::LabelSelector;
 use informer_core::store::Store;
 use informer_core::{Key, Obj, Object, Uid, Version};

@@ -5,8 +5,9 @@ mod schedules;
 
 use crate::base::sync::atomic::{Ordering, StaticU64};
 use crate::base::sync::{Arc, Mutex, Weak};
+use informer_core::__private::lister::Detached;
 use informer_core::Version;
-use informer_core::lister::{Detached, ListId, PageToken, TokenError, View};
+use informer_core::lister::{ListId, PageToken, TokenError, View};
 use informer_core::selector::LabelSelector;
 
 /// The namespace and selector of a list.

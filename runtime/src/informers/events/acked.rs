@@ -4,7 +4,7 @@
 //! the handler's buffer, and more only if no item results. The backlog therefore stays in that bounded buffer, and
 //! retries do not delay new changes.
 //!
-//! A [filtered](ItemSource::filtered) stream reads objects from its [`Filter`](informer_core::listener::filter::Filter) and not
+//! A [filtered](ItemSource::filtered) stream reads objects from its [`Filter`](informer_core::__private::listener::Filter) and not
 //! from the cache. Other consumers wait while the filter function runs, so it must not take an item.
 //!
 //! Threads use [`Items`]. Async adapters wait with their own timer, as [`NextItem`] directs.
@@ -39,8 +39,8 @@ use crate::informers::handler::{
 };
 use crate::informers::informer::namespaces::NamespaceSet;
 use crate::informers::informer::{ForAdapters, InformerHandle};
+use informer_core::__private::acked::{Acknowledged, InFlight};
 use informer_core::__private::acked::{enqueue_hidden_deletions, is_unfinished, objects_of_item};
-use informer_core::controller::acked::{Acknowledged, InFlight};
 use informer_core::controller::{Counts, Verdict};
 use informer_core::listener::{DEFAULT_LIMIT, Notification, Overflow};
 use informer_core::queue::{Limiter, QueueConfig};

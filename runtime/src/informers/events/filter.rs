@@ -2,8 +2,8 @@
 
 use crate::base::clock::random_seed;
 use crate::base::guard::{CatchDropPanic, drop_each};
+use informer_core::__private::listener::Filter;
 use informer_core::listener::Notification;
-use informer_core::listener::filter::Filter;
 use informer_core::{Key, Obj};
 use std::borrow::Cow;
 

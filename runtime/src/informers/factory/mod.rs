@@ -24,7 +24,6 @@ use crate::base::observe::trace::Trace;
 use crate::base::observe::{Gate, Observed, Observer};
 use crate::base::sync::atomic::{AtomicBool, Ordering};
 use crate::base::sync::{Arc, Mutex, OnceLock, Signal, Weak};
-use crate::client::api::plan_log::PlanLog;
 use crate::client::config::Config;
 use crate::informers::factory::registry::{Hold, InformerRegistry};
 use crate::informers::informer::decode_pool::DecodePool;
@@ -34,7 +33,7 @@ use crate::informers::informer::namespaces::{NamespaceSet, Namespaces, SetKind, 
 use crate::informers::informer::rollbacks::SharedRollbacks;
 use crate::informers::informer::source::Source;
 use crate::informers::informer::{Abandoned, FactoryShared, Health, InformerHandle, InformerSpec};
-use informer_core::informer::registry::Scope;
+use informer_core::__private::registry::Scope;
 use informer_core::wire::Request;
 use std::any::Any;
 use std::io;
@@ -81,8 +80,6 @@ pub struct FactoryCore {
     pub(crate) rejoins: bool,
     pub(crate) client: Option<AnyClient>,
     pub(crate) records_runs: bool,
-    /// Set if its manager makes a plan.
-    pub(crate) plan: Arc<OnceLock<Arc<PlanLog>>>,
     /// `start` was called at least once.
     pub(crate) has_started: AtomicBool,
     held: AtomicBool,
@@ -138,7 +135,6 @@ impl FactoryCore {
             rejoins: options.rejoins,
             client: options.client,
             records_runs: options.records_runs,
-            plan: Arc::default(),
             dependents: Arc::default(),
             halted: Arc::default(),
             run_condition: RunCondition::default(),

@@ -22,7 +22,8 @@ use crate::base::guard::drop_each;
 use crate::base::observe::Observed;
 use crate::base::sync::atomic::Ordering;
 use crate::base::sync::{Arc, Signal};
-use informer_core::listener::{self, Cursor, Notification, Turn};
+use informer_core::__private::listener::{Cursor, Turn};
+use informer_core::listener::{self, Notification};
 
 /// The consuming end of a handler, for an adapter's loop.
 pub struct Deliveries<T> {

@@ -181,7 +181,7 @@ mod tests {
     use super::*;
     use crate::informers::factory::{FactoryCore, FactoryOptions};
     use crate::informers::informer::manual::FedSpec;
-    use informer_core::informer::manual::Change;
+    use informer_core::informer::Change;
     use informer_core::{DynamicObject, Object, Resource, Version};
 
     const NODES: Resource = Resource::cluster("", "v1", "nodes", "Node");

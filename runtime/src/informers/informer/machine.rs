@@ -2,9 +2,11 @@
 
 use super::namespaces::NamespaceSet;
 use crate::base::sync::Arc;
+use informer_core::__private::informer::Fed;
+use informer_core::__private::informer::MultiNamespace;
 use informer_core::__private::informer::{AnyMachine, NamespacesExt, cluster_wide_with_fallback};
-use informer_core::informer::manual::{Change, Fed};
-use informer_core::informer::{Informer, InformerConfig, Input, MultiNamespace, Notice, Output};
+use informer_core::informer::Change;
+use informer_core::informer::{Informer, InformerConfig, Input, Notice, Output};
 use informer_core::time::Time;
 
 /// A state machine with one watch, or with one watch per namespace.

@@ -25,7 +25,7 @@
 //! ```
 //!
 //! ```
-//! # use informer_core::informer::manual::Change;
+//! # use informer_core::informer::Change;
 //! # use informer_core::{Key, Obj, Resource, Uid, Version};
 //! # use informer_runtime::Config;
 //! # use informer_runtime::informers::factory::{FactoryCore, FactoryOptions};
@@ -61,8 +61,9 @@ use crate::base::sync::{Arc, deadline};
 use crate::informers::informer::driver::{FeedKind, InformerDriver};
 use crate::informers::informer::{FactoryShared, InformerHandle, Inner};
 use driver::{DriverSlot, ManualDrive};
+use informer_core::__private::informer::Fed;
 use informer_core::fifo::COMMIT_EVENTS;
-use informer_core::informer::manual::{Change, Fed};
+use informer_core::informer::Change;
 use informer_core::time::Duration;
 use informer_core::{Key, Obj, Version};
 use std::fmt;

@@ -30,6 +30,7 @@ use crate::base::sync::atomic::Ordering;
 use crate::base::sync::{Arc, Weak};
 use crate::informers::factory::FactoryCore;
 use crate::informers::informer::{AnyCache, Round};
+use crate::operators::plan::PlanLog;
 use informer_core::time::{Duration, Time};
 
 type Caches = Vec<Arc<dyn AnyCache>>;
@@ -256,7 +257,7 @@ impl Wait {
 }
 
 fn is_plan(factory: &FactoryCore) -> bool {
-    factory.plan.get().is_some()
+    PlanLog::of(factory).get().is_some()
 }
 
 fn may_skip_refused(cache: &Arc<dyn AnyCache>, controllers: &Controllers, limits: SyncLimits) -> bool {

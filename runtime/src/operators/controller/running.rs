@@ -24,13 +24,13 @@ use crate::base::observe::panics::{PanicLog, PanicSite};
 use crate::base::observe::{Observed, Observer, notify_observer, notify_observer_without_warning};
 use crate::base::sync::atomic::{AtomicBool, Ordering};
 use crate::base::sync::{Arc, Mutex, OnceLock, Signal, WaitGroup, Weak};
-use crate::client::api::plan_log::PlanLog;
 use crate::informers::factory::Stoppable;
 use crate::informers::factory::halted::{Expectation, HaltedControllers};
 use crate::informers::factory::registry::InformerRegistry;
 use crate::informers::handler::Registration;
 use crate::informers::informer::AnyCache;
 use crate::informers::workqueue::RateLimiter;
+use crate::operators::plan::PlanLog;
 use crate::operators::reconcile::host::Host;
 use crate::operators::reconcile::state::OperatorState;
 use informer_core::__private::controller::{

@@ -12,7 +12,7 @@ use crate::informers::informer::InformerHandle;
 use crate::informers::informer::manual::{FedSpec, Feeder};
 use crate::schedules::{assert_finds_bug, check_small_sample, factory};
 use informer_core::controller::Verdict;
-use informer_core::informer::manual::Change;
+use informer_core::informer::Change;
 use informer_core::{DynamicObject, Key, Obj, Object, Resource, Version};
 use shuttle::thread::{JoinHandle, spawn};
 

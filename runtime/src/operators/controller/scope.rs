@@ -18,7 +18,7 @@ use super::state::ControllerState;
 use crate::base::error::Error;
 use crate::base::sync::atomic::Ordering;
 use crate::base::sync::{Arc, Mutex, OnceLock, Weak};
-use crate::client::api::plan_log::PlanEntry;
+use crate::client::api::plan_hook::PlanHook;
 use crate::client::api::server_wait::ServerWait;
 use crate::client::api::{RequestReport, RequestScope, WriteCallback, WriteOutcome, WriteTarget, Written};
 use crate::informers::informer::Status;
@@ -218,8 +218,8 @@ impl RequestScope for ReconcileScope {
         self.run.traffic.lock().secrets.redact(message);
     }
 
-    fn plan(&self) -> Option<PlanEntry> {
-        self.run.plan.clone()
+    fn plan(&self) -> Option<Arc<dyn PlanHook>> {
+        Some(Arc::new(self.run.plan.clone()?))
     }
 
     fn track_wait(&self, server: &str) -> Option<ServerWait> {

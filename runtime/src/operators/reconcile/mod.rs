@@ -7,6 +7,7 @@ mod applied;
 mod child_index;
 pub(crate) mod claims;
 pub(crate) mod details;
+mod failure;
 pub(crate) mod fleet;
 mod former_parent_cache;
 mod former_parents;

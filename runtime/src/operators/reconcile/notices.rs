@@ -7,7 +7,7 @@ use super::run::RunState;
 use super::state::OperatorState;
 use crate::base::observe::{ChildAction, ChildChange, Observed};
 use crate::base::sync::atomic::Ordering;
-use crate::client::api::plan_log::PlanEntry;
+use crate::operators::plan::PlanEntry;
 use informer_core::__private::children::PlannedWrite;
 use informer_core::__private::plan::Effect;
 use informer_core::__private::reconcile::{ChildEffect, Notice};

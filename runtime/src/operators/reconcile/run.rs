@@ -4,7 +4,7 @@ use super::host::SendRequest;
 use crate::base::observe::ChildChange;
 use crate::base::sync::atomic::{AtomicBool, Ordering};
 use crate::base::sync::{Arc, Mutex};
-use crate::client::api::plan_log::PlanEntry;
+use crate::operators::plan::PlanEntry;
 use informer_core::__private::children::Parent;
 use informer_core::__private::reconcile::{Cached, Caches, Reconcile, Traffic};
 use informer_core::object::OwnerError;

@@ -1,6 +1,6 @@
 //! Fixtures give the same objects on both servers.
 
-use informer_core::wire::rfc3339;
+use informer_core::__private::wire::rfc3339;
 use informer_testkit::Cluster;
 use serde_json::{Value, json};
 use std::fs;

@@ -7,7 +7,7 @@ use super::{Exec, Oidc, Secret, credential_error};
 use crate::base::error::ConfigError;
 use crate::base::guard;
 use crate::base::sync::{Mutex, Signal, thread};
-use informer_core::credentials::{Decision, Refresh};
+use informer_core::__private::credentials::{Decision, Refresh};
 use informer_core::time::Time;
 use rustls::sign::CertifiedKey;
 use std::fmt;

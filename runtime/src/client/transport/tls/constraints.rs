@@ -1,7 +1,7 @@
 //! The checks of a single certificate that Go makes and webpki omits. webpki reads only the name, key and name
 //! constraints of a root.
 
-use informer_core::wire::rfc3339;
+use informer_core::__private::wire::rfc3339;
 use rustls::{CertificateError, OtherError};
 use rustls_pki_types::UnixTime;
 use std::fmt;

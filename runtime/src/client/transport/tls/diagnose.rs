@@ -1,7 +1,7 @@
 //! Explains TLS errors and suggests a fix.
 
 use super::constraints::UnusableIssuer;
-use informer_core::wire::rfc3339;
+use informer_core::__private::wire::rfc3339;
 use rustls::{AlertDescription, CertificateError};
 use std::error::Error;
 use std::io;

@@ -12,7 +12,7 @@ use crate::informers::handler::{HandlerOptions, Registration};
 use crate::informers::informer::manual::Feeder;
 use crate::schedules::{applied, assert_finds_bug, check_small_sample, manual_informer, object};
 use informer_core::controller::Verdict;
-use informer_core::informer::manual::Change;
+use informer_core::informer::Change;
 use informer_core::listener::Overflow;
 use informer_core::queue::Limiter;
 use informer_core::{Key, Obj, Version};

@@ -6,7 +6,8 @@ use super::{InformerDriver, IoAction};
 use crate::base::error::Refusal;
 use crate::base::sync::WaitGroupGuard;
 use informer_core::__private::informer::ControlInput;
-use informer_core::informer::manual::{Change, Fed};
+use informer_core::__private::informer::Fed;
+use informer_core::informer::Change;
 use informer_core::reflector::Phase;
 use informer_core::time::Time;
 

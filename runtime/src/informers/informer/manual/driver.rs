@@ -17,8 +17,9 @@ use crate::base::sync::{Arc, Condvar, Mutex, WaitGroupGuard};
 use crate::informers::informer::driver::{Drive, FeedKind, InformerDriver, IoAction, IoEvent};
 use crate::informers::informer::wakeups::{DriverId, WakerGuard};
 use crate::informers::informer::{FactoryShared, Inner, Status};
+use informer_core::__private::informer::Fed;
 use informer_core::fifo::COMMIT_EVENTS;
-use informer_core::informer::manual::{Change, Fed};
+use informer_core::informer::Change;
 use informer_core::time::Time;
 use std::task::Waker;
 

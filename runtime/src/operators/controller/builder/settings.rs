@@ -23,6 +23,7 @@ use crate::operators::controller::startup::{SourceHandler, SourceMonitor};
 use crate::operators::controller::state::ControllerState;
 use crate::operators::controller::trigger::Trigger;
 use crate::operators::controller::workers::MAX_WORKERS;
+use crate::operators::plan::PlanLog;
 use crate::operators::reconcile::claims::Claims;
 use crate::operators::reconcile::fleet::Fleet;
 use crate::operators::reconcile::kinds::{ChildKind, child_kind};
@@ -245,7 +246,7 @@ impl Settings {
             has_children,
             connect: self.connect,
             supports_plan: self.supports_plan,
-            plan: Arc::clone(&factory.plan),
+            plan: PlanLog::of(factory),
             plan_progress: Mutex::default(),
         });
 

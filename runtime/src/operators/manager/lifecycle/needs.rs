@@ -3,10 +3,10 @@
 use super::{ManagerCore, ManagerError};
 use crate::base::guard;
 use crate::base::sync::Arc;
-use crate::client::api::plan_log::PlanLog;
 use crate::operators::leader::LEASES;
 use crate::operators::leader::host::Host;
 use crate::operators::manager::needs::{NeedsCheck, inspect};
+use crate::operators::plan::PlanLog;
 use informer_core::__private::needs::{Findings, Needs, Severity};
 use informer_core::Escaped;
 use informer_core::operator::{CheckReport, Need};

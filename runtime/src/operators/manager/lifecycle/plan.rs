@@ -4,13 +4,14 @@ use super::{ManagerCore, ManagerStep, POLL_INTERVAL};
 use crate::base::error::Error;
 use crate::base::sync::atomic::{AtomicBool, Ordering};
 use crate::base::sync::{Arc, deadline};
-use crate::client::api::plan_log::{PlanLog, PlanSwitch};
+use crate::client::api::plan_hook::PlanSwitch;
 use crate::informers::factory::FactoryCore;
 use crate::informers::informer::{AnyCache, Round};
 use crate::operators::controller::{Barrier, ControllerCore, SyncLimits, missing_kind_code, record_if_missing};
 use crate::operators::leader::host::Host;
 use crate::operators::manager::exit::{ManagerError, StopReason};
 use crate::operators::manager::progress::ProgressLine;
+use crate::operators::plan::{PlanEntry, PlanLog};
 use crate::operators::sharding::{ManagedFactory, ShardGroup};
 use informer_core::controller::Plan;
 use std::mem;
@@ -38,8 +39,8 @@ impl ManagerCore {
     pub async fn plan(&mut self, host: &Arc<dyn Host>, switch: &PlanSwitch) -> Result<Plan, ManagerError> {
         let log = PlanLog::new();
         // In this order, because the last step opens the write fence.
-        switch.turn_on(&log);
-        self.handle.factory().plan.get_or_init(|| Arc::clone(&log));
+        switch.turn_on(Arc::new(PlanEntry { log: Arc::clone(&log), parent: None }));
+        PlanLog::of(self.handle.factory()).get_or_init(|| Arc::clone(&log));
         self.handle.0.hooks.is_planning.store(true, Ordering::SeqCst);
         #[cfg(feature = "http-server")]
         drop(self._server.take());
@@ -148,9 +149,7 @@ impl Planning {
             let may_run = Arc::clone(&may_run);
             self.shards.extend(group.start_all(Arc::new(move || may_run.load(Ordering::SeqCst))));
         }
-        for shard in &self.shards {
-            shard.core().plan.get_or_init(|| Arc::clone(&self.log));
-        }
+        for shard in &self.shards {}
         may_run.store(true, Ordering::SeqCst);
         for factory in [main].into_iter().chain(self.shards.iter().map(|shard| shard.core())) {
             self.barriers.push(Barrier::new(factory, round));

@@ -1,6 +1,6 @@
 //! Carries an [`Error`] through the core's reconcile machine, and back.
 
-use super::{Error, ErrorKind};
+use crate::base::error::{Error, ErrorKind};
 use informer_core::__private::children::Refusal;
 use informer_core::__private::reconcile::{DriverError, ErrorClass, Failure};
 use informer_core::wire::Status;

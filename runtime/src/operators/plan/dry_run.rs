@@ -1,12 +1,14 @@
 //! Decides what a plan sends in place of a request: the request itself, a dry run, or nothing.
 
-use super::external::REVIEW_GROUPS;
-use super::request::{ApiRequest, JSON};
-use super::tracked_write::TargetPath;
+use crate::client::api::request::{ApiRequest, JSON};
+use crate::client::api::tracked_write::TargetPath;
 use informer_core::__private::plan::restore_preconditions;
 use informer_core::wire::Verb;
 use percent_encoding::percent_decode_str;
 use serde_json::{Value, json};
+
+/// A POST to these groups is a query, such as a SubjectAccessReview. It stores nothing, and webhooks send it on standbys.
+pub(crate) const REVIEW_GROUPS: [&str; 2] = ["authentication.k8s.io", "authorization.k8s.io"];
 
 /// These reach a container or an application, where even a GET can change something.
 const CONNECT_SUBRESOURCES: [&str; 4] = ["proxy", "exec", "attach", "portforward"];
@@ -16,7 +18,7 @@ const DRY_RUN_SUBRESOURCES: [&str; 6] = ["", "status", "scale", "eviction", "res
 
 impl ApiRequest {
     /// True for a read of the API server's own data, and for a review, which stores nothing.
-    pub(super) fn is_harmless(&self) -> bool {
+    pub(crate) fn is_harmless(&self) -> bool {
         let path = self.target.split('?').next().unwrap_or_default();
         let path = percent_decode_str(path).decode_utf8_lossy();
         // A server or proxy may resolve these segments, and so reach another path.
@@ -63,7 +65,7 @@ impl ApiRequest {
     fn restore_preconditions(&mut self) {
         if let Ok(mut body) = serde_json::from_slice(&self.body)
             && restore_preconditions(&mut body)
-            && let Ok(json) = super::body::encode(&body)
+            && let Ok(json) = crate::client::api::body::encode(&body)
         {
             self.body = json;
         }
@@ -83,7 +85,7 @@ impl ApiRequest {
 mod tests {
     use super::*;
     use crate::client::api::DeleteOptions;
-    use crate::client::api::verbs::Verbs;
+    use crate::client::api::adapter::Verbs;
     use informer_core::{DynamicObject, Key, Resource};
 
     fn pods() -> Verbs {

@@ -1,8 +1,9 @@
 //! [`PlannedWrite`]: reads an object, sends the dry run of a write to it, and records the difference in the plan.
 
-use super::plan_log::PlanEntry;
-use super::request::ApiRequest;
+use super::log::PlanEntry;
 use crate::base::error::{ApiError, Error};
+use crate::client::api::ApiRequest;
+use crate::client::api::plan_hook::{Next, PlanHook, PlannedCall};
 use crate::client::config::WarningListener;
 use informer_core::__private::plan::{Effect, ObjectName, mark_if_changed};
 use informer_core::Key;
@@ -30,30 +31,13 @@ enum PlannedWriteStage {
     Unlisted,
 }
 
-/// What follows a response.
-pub(super) enum Next {
-    /// Send the [dry run](PlannedWrite::dry_run).
-    Write,
-    /// Return the response to the caller, with this body if there is one.
-    Return(Option<Vec<u8>>),
-}
-
-/// Marks the plan as incomplete, and returns the error for the caller.
-pub(super) fn refuse(plan: &PlanEntry, request: &ApiRequest, why: &str) -> Error {
-    // A query can have values, such as the command of an exec.
-    let path = request.target.split('?').next().unwrap_or_default();
-    let request = format!("{} {path}", request.verb.method());
-    plan.mark_incomplete(&format!("{request} was not sent: {why}"));
-    Error::not_sent(request, format_args!("a plan never writes, and {why}"), None)
-}
-
 impl PlannedWrite {
     /// Returns the first request to send in place of `request`, and the write that takes the responses.
     pub(super) fn start(plan: PlanEntry, request: &ApiRequest) -> Result<(ApiRequest, Box<Self>), Error> {
         if plan.is_finished() {
-            return Err(refuse(&plan, request, "this client has made one; connect a new client"));
+            return Err(plan.refuse(request, "this client has made one; connect a new client"));
         }
-        let write = request.as_dry_run().map_err(|why| refuse(&plan, request, why))?;
+        let write = request.as_dry_run().map_err(|why| plan.refuse(request, why))?;
         let resource = &write.resource;
         let is_event = resource.plural == "events" && matches!(&*resource.group, "" | "events.k8s.io");
         if request.dry_run || is_event {
@@ -75,15 +59,13 @@ impl PlannedWrite {
         let read = ApiRequest::object(Verb::Get, resource, key.borrowed(), subresource)?;
         Ok((read, Box::new(PlannedWrite { plan, write, stage: PlannedWriteStage::Reading, before: None })))
     }
+}
 
-    pub(super) fn dry_run(&self) -> ApiRequest {
-        self.write.clone()
-    }
-
+impl PlannedCall for PlannedWrite {
     /// Where the warnings about the next request go, unless that is the read.
     ///
     /// An unlisted write has one too, because `apply_child` sends its own dry runs, and lists their result itself.
-    pub(super) fn warning_listener(&self) -> Option<WarningListener> {
+    fn warning_listener(&self) -> Option<WarningListener> {
         if self.stage == PlannedWriteStage::Reading {
             return None;
         }
@@ -92,8 +74,7 @@ impl PlannedWrite {
         Some(Arc::new(AssertUnwindSafe(Box::new(move |warning| plan.record_warning(&object, warning)))))
     }
 
-    /// Takes the final response to a request.
-    pub(super) fn responded(&mut self, response: Result<&[u8], &ApiError>) -> Next {
+    fn responded(&mut self, response: Result<&[u8], &ApiError>) -> Next {
         if self.stage == PlannedWriteStage::Unlisted {
             return Next::Return(None);
         }
@@ -101,7 +82,7 @@ impl PlannedWrite {
         if self.stage == PlannedWriteStage::Reading {
             self.before = response.unwrap_or_else(|error| error.is_not_found().then_some(Value::Null));
             self.stage = PlannedWriteStage::Writing;
-            return Next::Write;
+            return Next::Write(Box::new(self.write.clone()));
         }
         self.stage = PlannedWriteStage::Recorded;
         match response {
@@ -117,7 +98,9 @@ impl PlannedWrite {
         }
         Next::Return(None)
     }
+}
 
+impl PlannedWrite {
     fn is_delete(&self) -> bool {
         self.write.verb == Verb::Delete || self.write.subresource == "eviction"
     }

@@ -1,7 +1,7 @@
-//! [`PlanLog`]: where the requests and reconciles of a plan are recorded, and the switch that makes a client use it.
+//! [`PlanLog`]: where the requests and reconciles of a plan are recorded.
 
-use crate::base::sync::atomic::{AtomicBool, Ordering};
-use crate::base::sync::{Arc, Mutex};
+use crate::base::sync::{Arc, Mutex, OnceLock};
+use crate::informers::factory::FactoryCore;
 use informer_core::__private::plan::{Effect, ObjectName, Planner};
 use informer_core::controller::Plan;
 
@@ -9,6 +9,11 @@ use informer_core::controller::Plan;
 pub(crate) struct PlanLog(Mutex<Option<Planner>>);
 
 impl PlanLog {
+    /// The plan of a factory and its shards. It is set if their manager makes one.
+    pub(crate) fn of(factory: &FactoryCore) -> Arc<OnceLock<Arc<PlanLog>>> {
+        factory.attachment(OnceLock::new)
+    }
+
     pub(crate) fn new() -> Arc<Self> {
         Arc::new(PlanLog(Mutex::new(Some(Planner::default()))))
     }
@@ -26,7 +31,7 @@ impl PlanLog {
 
 /// The part of a plan that belongs to one parent, or to none.
 #[derive(Clone)]
-pub struct PlanEntry {
+pub(crate) struct PlanEntry {
     pub(crate) log: Arc<PlanLog>,
     pub(crate) parent: Option<ObjectName>,
 }
@@ -68,35 +73,5 @@ impl PlanEntry {
 
     pub(super) fn is_finished(&self) -> bool {
         self.log.with(|_| ()).is_none()
-    }
-}
-
-/// The switch that turns a client's writes into the dry runs of a plan.
-///
-/// A client shares it with all of its clones. It is never turned off, because work that a plan has started can outlive
-/// it.
-#[derive(Default)]
-pub struct PlanSwitch {
-    is_on: AtomicBool,
-    log: Mutex<Option<Arc<PlanLog>>>,
-}
-
-impl PlanSwitch {
-    pub(crate) fn turn_on(&self, log: &Arc<PlanLog>) {
-        *self.log.lock() = Some(Arc::clone(log));
-        self.is_on.store(true, Ordering::SeqCst);
-    }
-
-    /// True if the client sends no real writes.
-    pub(super) fn is_on(&self) -> bool {
-        self.is_on.load(Ordering::SeqCst)
-    }
-
-    /// The entry for requests from outside a reconcile, if the switch is on.
-    pub(super) fn entry(&self) -> Option<PlanEntry> {
-        if !self.is_on() {
-            return None;
-        }
-        self.log.lock().clone().map(|log| PlanEntry { log, parent: None })
     }
 }

@@ -1,16 +1,16 @@
 //! [`ExternalClient`]: applies a client's write fences, write tracking and hooks to requests that another library sends.
 
-use super::planned_write::refuse;
-use super::report::{RequestHook, RequestReport, Written};
-use super::request::ApiRequest;
-use super::scope::RequestScope;
-use super::server_wait::ServerWait;
-use super::settings::ClientSettings;
-use super::tracked_write::{TargetPath, TrackedWrite};
 use crate::base::error::Error;
+use crate::client::api::report::{RequestHook, RequestReport, Written};
+use crate::client::api::request::ApiRequest;
+use crate::client::api::scope::RequestScope;
+use crate::client::api::server_wait::ServerWait;
+use crate::client::api::settings::ClientSettings;
+use crate::client::api::tracked_write::{TargetPath, TrackedWrite};
 use crate::client::config::Endpoint;
 use crate::client::transport::error::Fault;
 use crate::client::transport::send_gate::SendGate;
+use crate::operators::plan::REVIEW_GROUPS;
 use http::header::{RETRY_AFTER, UPGRADE};
 use http::{Method, request, response};
 use informer_core::__private::errors::may_be_applied;
@@ -19,9 +19,6 @@ use informer_core::wire::{Status, Verb};
 use percent_encoding::percent_decode_str;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-
-/// A POST to these groups is a query, such as a SubjectAccessReview. It stores nothing, and webhooks send it on standbys.
-pub(super) const REVIEW_GROUPS: [&str; 2] = ["authentication.k8s.io", "authorization.k8s.io"];
 
 const FENCED: &str =
     "writes are disabled: this replica does not hold the Lease, or its manager or controller has stopped";
@@ -60,8 +57,8 @@ impl ExternalClient {
     pub fn prepare(self: &Arc<Self>, head: &request::Parts) -> Result<PreparedRequest, Error> {
         let request = self.describe(head);
         let is_upgrade = head.headers.contains_key(UPGRADE);
-        if let Some(plan) = self.settings.plan.entry().filter(|_| is_upgrade || !request.is_harmless()) {
-            return Err(refuse(&plan, &request, NO_DRY_RUN));
+        if let Some(plan) = self.settings.plan.plan().filter(|_| is_upgrade || !request.is_harmless()) {
+            return Err(plan.refuse(&request, NO_DRY_RUN));
         }
         if request.is_write() && !self.settings.fences.iter().all(|fence| fence()) {
             return Err(Error::not_sent(request.describe(), FENCED, None));
@@ -117,7 +114,8 @@ impl PreparedRequest {
     pub fn start(self) -> ExternalRequest {
         let PreparedRequest { client, request, method } = self;
         let settings = &client.settings;
-        let mut scopes: Vec<_> = settings.scope.clone().into_iter().chain(super::scope::current()).collect();
+        let mut scopes: Vec<_> =
+            settings.scope.clone().into_iter().chain(crate::client::api::scope::current()).collect();
         scopes.dedup_by(|one, other| Arc::ptr_eq(one, other));
         let mut fences = Vec::new();
         if request.is_write() {
@@ -126,10 +124,10 @@ impl PreparedRequest {
         }
         // The reconcile is part of a plan, but the client is not a clone of the manager's.
         if let Some(plan) = scopes.iter().find_map(|scope| scope.plan()).filter(|_| !request.is_harmless()) {
-            refuse(&plan, &request, NO_DRY_RUN);
+            plan.refuse(&request, NO_DRY_RUN);
             fences.push(Arc::new(|| false));
         }
-        let gate = super::scope::send_gate(fences, &scopes);
+        let gate = crate::client::api::scope::send_gate(fences, &scopes);
         let callbacks = scopes.iter().filter_map(|scope| scope.track_write());
         let mut tracked =
             request.written_resource().and_then(|_| TrackedWrite::start(&request, &settings.server, callbacks));

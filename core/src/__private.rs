@@ -179,7 +179,7 @@ pub mod projection {
 /// Plans.
 pub mod plan {
     pub use crate::operator::plan::{
-        Effect, Ending, ObjectName, Planner, mark_if_changed, restore_preconditions, restrict_status, restrict_warning,
+        Effect, ObjectName, Planner, mark_if_changed, restore_preconditions, restrict_status, restrict_warning,
     };
 }
 
@@ -198,14 +198,14 @@ pub mod reconcile {
 /// Rollouts.
 pub mod rollout {
     pub use crate::operator::rollout::{
-        CREATION_NOTE, Census, Gating, ParentCache, ROLLOUT_ANNOTATION, ROLLOUT_FIELDS, RolloutEnding, RolloutPhase,
+        CREATION_NOTE, Census, ParentCache, ROLLOUT_ANNOTATION, ROLLOUT_FIELDS, RolloutEnding, RolloutPhase,
         RolloutRules, RolloutState, Slots, is_restored_child_of, restored_index_query, restored_index_values,
     };
 }
 
 /// A parent's status.
 pub mod status {
-    pub use crate::operator::status::{StatusReport, StatusUpdate, complete_definition, status_manager};
+    pub use crate::operator::status::{StatusReport, complete_definition, status_manager};
 }
 
 /// Updates from a type that lacks some fields.

@@ -43,7 +43,7 @@ pub trait KubeControllerExt<T>: sealed::Sealed {
     /// `Action` is kube-runtime's, of any major version. As there, a deleted object is not reconciled, a failed reconcile
     /// is retried when `error_policy` says, without a backoff, and only the delay of the latest reconcile counts. `owns`
     /// follows every owner reference, not only the controlling one. A panic is retried with the controller's backoff.
-    /// [`read_own_writes`](Controller::read_own_writes) is on: a key waits for its writes without a limit, and a cache that
+    /// With [`read_own_writes`](Controller::read_own_writes), a key waits for its writes without a limit, and a cache that
     /// lacks one after 5 s catches up with a consistent read.
     ///
     /// The informer caches either `K`, which is cloned once per reconcile, or a [`KubeObject<K>`] or [`Foreign<K>`], which

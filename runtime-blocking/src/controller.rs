@@ -3,8 +3,7 @@
 use crate::informer::run_handler;
 use crate::shared::Inner;
 use informer_core::controller::{Outcome, ReconcileError};
-use informer_core::{Key, Obj, Object};
-use informer_runtime::__private::live_object;
+use informer_core::{Key, Object};
 use informer_runtime::Error;
 use informer_runtime::base::guard::{self, CatchDropPanic};
 use informer_runtime::base::sync::{Arc, WaitGroup, Weak};
@@ -69,8 +68,8 @@ informer_runtime::controller_methods!();
 
 /// # Timeouts
 impl<T: Object> Controller<T> {
-    /// Sets how long a reconcile may take before it is reported. Zero means no limit. The default is 5 minutes, and zero in the
-    /// older forms.
+    /// Sets how long a reconcile may take before it is reported. Zero means no limit. The default is 5 minutes, and zero with
+    /// [`start`](Self::start).
     ///
     /// A thread cannot be cancelled. A reconcile past its deadline is reported once as
     /// [`Observed::Overdue`](crate::monitoring::Observed::Overdue) and listed by [`stuck`](RunningController::stuck) until it returns. Its
@@ -82,13 +81,13 @@ impl<T: Object> Controller<T> {
     }
 }
 
-/// # Older forms
+/// # Reconciling by key
 ///
-/// These start a reconciler that receives a key, and prunes and writes its status by itself. For new code, use
-/// [`reconcile`](Self::reconcile), unless the reconciler must run for keys that have no object. See
-/// [Controllers](crate::manual::controllers#a-reconciler-that-takes-a-key).
+/// These start a reconciler that receives a key, also when its object is gone, and makes all writes through
+/// [`cx.client()`](crate::ContextExt::client). For children, a status or a rollout, use [`reconcile`](Self::reconcile). See
+/// [Controllers](crate::manual::controllers).
 impl<T: Object> Controller<T> {
-    /// Starts a reconciler of the older form, which receives a key. For new code, use [`reconcile`](Self::reconcile).
+    /// Starts a reconciler that receives a key.
     ///
     /// The workers wait for the controller's informers to sync, so start the factory too.
     ///
@@ -109,7 +108,8 @@ impl<T: Object> Controller<T> {
     ///
     /// # Panics
     ///
-    /// If a thread cannot be spawned.
+    /// If the controller has a declaration that needs [`reconcile`](Self::reconcile): `manages`, `manages_kind`,
+    /// `ready_when`, `rollout` or `only`. Also if a thread cannot be spawned.
     pub fn start<F>(self, reconcile: F) -> RunningController
     where
         F: Fn(Key, Context<T>) -> Result<Outcome, ReconcileError> + Send + Sync + 'static,
@@ -157,7 +157,7 @@ impl<T: Object> Controller<T> {
     ///
     /// # Panics
     ///
-    /// If a thread cannot be spawned.
+    /// Where [`start`](Self::start) does.
     pub fn run<F>(self, reconcile: F)
     where
         F: Fn(Key, Context<T>) -> Result<Outcome, ReconcileError> + Send + Sync + 'static,
@@ -170,19 +170,6 @@ impl<T: Object> Controller<T> {
             }
             running.wait_group.signal().wait_past(seen, None);
         }
-    }
-
-    /// Like [`start`](Self::start), for a reconciler that takes the cached object. It is not called for an object that is gone or
-    /// being deleted, whose children Kubernetes deletes.
-    ///
-    /// A finalizer needs `start`. `Api::reconcile_finalizer` and `add_finalizer` say so if they are called here.
-    #[deprecated(note = "use `reconcile`, which also prunes, writes the status and can have a finalizer")]
-    pub fn start_with_object<F>(mut self, reconcile: F) -> RunningController
-    where
-        F: Fn(Obj<T>, Context<T>) -> Result<Outcome, ReconcileError> + Send + Sync + 'static,
-    {
-        self.builder = self.builder.skips_deletions();
-        self.start(move |key, cx| live_object(&cx, &key).map_or(Ok(Outcome::done()), |object| reconcile(object, cx)))
     }
 }
 

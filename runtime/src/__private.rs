@@ -20,9 +20,9 @@ pub use crate::informers::handler::with_filter;
 pub use crate::informers::informer::condition::ConditionWait;
 pub use crate::informers::informer::wakeups::WakerGuard;
 pub use crate::informers::workqueue::enqueue::enqueuing_handler;
-pub use crate::operators::controller::calls::{apply_child, delete_children, may_roll_out, prune_children, set_status};
+pub use crate::operators::controller::calls::{apply_child, delete_children, may_roll_out, save_status};
 pub use crate::operators::controller::context::context_controller;
-pub use crate::operators::controller::context::{context_client, context_events, live_object, with_context_client};
+pub use crate::operators::controller::context::{context_client, context_events, with_context_client};
 pub use crate::operators::controller::failing_keys::{FailingKey, failing_keys, throttled_keys};
 pub use crate::operators::controller::fetch::fetch;
 pub use crate::operators::controller::reconciler::{Functions, UserFunction};
@@ -45,7 +45,6 @@ pub use crate::operators::program::{
 pub use crate::operators::reconcile::{Pending, SendRequest, run_blocking};
 #[cfg(feature = "main")]
 pub use clap::Args;
-pub use informer_core::__private::decode::Misfits;
 pub use informer_core::__private::reconcile::Policy;
 pub use serde_json::Value as Json;
 
@@ -140,14 +139,6 @@ pub fn abandon_running_informer(factory: &crate::informers::factory::FactoryCore
 /// Makes the factory log `warning` when it is asked for an informer of `spec`.
 pub fn add_warning<T>(spec: &mut crate::informers::informer::InformerSpec<T>, warning: String) {
     spec.ignored.push(warning);
-}
-
-/// Gives a controller's rollout the adapter's client.
-pub fn connecting<T: informer_core::Object>(
-    builder: ControllerBuilder<T>,
-    connect: crate::operators::controller::rollout::Connect,
-) -> ControllerBuilder<T> {
-    builder.connecting(connect)
 }
 
 /// Makes the related kinds of a controller follow the namespaces of its `Operator`.

@@ -27,7 +27,7 @@ use alloc::string::{String, ToString};
 use core::error::Error;
 use core::fmt;
 
-/// What a reconciler of the older `Controller::start` returns on success. One of `Controller::reconcile` returns
+/// What a reconciler of `Controller::start` returns on success. One of `Controller::reconcile` returns
 /// [`End`](crate::controller::End).
 ///
 /// It says only when the key runs again. Unlike `End`, it prunes nothing and writes no status.
@@ -142,7 +142,7 @@ impl fmt::Debug for ReconcileError {
 /// The library's record of how a reconcile ended, for observers. A reconciler does not return it.
 ///
 /// It covers errors, panics and timeouts too. Return [`End`](crate::controller::End) from a reconciler, or [`Outcome`] from one
-/// of the older form.
+/// that receives a key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Verdict {

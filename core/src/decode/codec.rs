@@ -45,7 +45,6 @@ struct Options {
     keep_managed_fields: bool,
     /// Present if the objects are the parents of a `Reconciler`.
     parent_probe: Option<Probe>,
-    misfits: Misfits,
 }
 
 impl<T> Clone for Codec<T> {
@@ -75,7 +74,6 @@ impl<T: Object> Codec<T> {
             value_bytes: T::VALUE_BYTES,
             keep_managed_fields: true,
             parent_probe: None,
-            misfits: Misfits::Reject,
         };
         Codec { resource, build: Arc::new(build), same: T::is_same, filter: None, options }
     }
@@ -158,7 +156,7 @@ impl<T> Codec<T> {
     /// If the JSON does not fit the type, or the transform rejects it.
     pub fn build(&self, json: &[u8]) -> Result<T, DecodeError> {
         match self.options.parent_probe {
-            Some(probe) => decode_with(json, probe, self.options.misfits, &|json| self.build_exactly(json)),
+            Some(probe) => decode_with(json, probe, Misfits::Reject, &|json| self.build_exactly(json)),
             None => self.build_exactly(json),
         }
     }
@@ -180,8 +178,7 @@ impl<T> Codec<T> {
 }
 
 /// Makes `codec` read the status in JSON as `decode_parent` does. `probe` is that of `T`.
-pub fn decode_as_parents<T>(codec: &mut Codec<T>, probe: Probe, misfits: Misfits) {
-    codec.options.misfits = misfits;
+pub fn decode_as_parents<T>(codec: &mut Codec<T>, probe: Probe) {
     codec.options.parent_probe = Some(probe);
 }
 

@@ -55,7 +55,7 @@ impl Condition {
         Condition { type_, status, reason, message, ..Condition::default() }
     }
 
-    /// Requests the removal of the condition of this type. `set_status`, `set_condition` and [`set_in`](Self::set_in)
+    /// Requests the removal of the condition of this type. `report_condition`, `set_condition` and [`set_in`](Self::set_in)
     /// remove the entry.
     ///
     /// ```

@@ -105,9 +105,7 @@ impl<'a> ApplyChild<'a> {
         }
 
         let resource = kind.resource();
-        // Only a `Reconciler` remembers which children with data the parent has had.
-        let created =
-            machine.rules.form.is_reconciler().then(|| machine.memory.created.past(parent, resource, &id.key));
+        let created = Some(machine.memory.created.past(parent, resource, &id.key));
         let parent_resource = &caches.rules().parents;
         let setting = Setting { parent, parent_resource, resource, mode, lists: kind.lists(), created };
 
@@ -287,7 +285,7 @@ impl<'a> ApplyChild<'a> {
         let is_planned = was_changed && machine.run.is_plan();
         let child = machine.caches.child_state(self.id.clone(), content);
         let child = ChildState { was_changed, is_contested, is_planned, ..child };
-        let readiness = if machine.rules.form.is_reconciler() { self.kind.final_readiness(&child) } else { None };
+        let readiness = self.kind.final_readiness(&child);
         ChildState { readiness, ..child }
     }
 
@@ -297,7 +295,7 @@ impl<'a> ApplyChild<'a> {
         let desired = self.apply.desired();
         let is_cluster_scoped = machine.parent.key.namespace().is_empty();
         // A create-only child may have a generated value, which the reconciler would take for stored.
-        let may_skip = machine.rules.form.is_reconciler() && is_cluster_scoped && !desired.is_create_only();
+        let may_skip = is_cluster_scoped && !desired.is_create_only();
         if !may_skip || failure.refusal() != Refusal::NamespaceTerminating {
             return Err(failure);
         }

@@ -120,8 +120,6 @@ pub trait ChildCache: Send + Sync {
     fn changed(&self, child: &ChildState);
     /// True if the kind's readiness can depend on a schema that should be read now.
     fn is_schema_due(&self, now: Time) -> bool;
-    /// True if a verdict has depended on the schema since that was read.
-    fn is_schema_wanted(&self) -> bool;
     /// The immutable fields in the schema that was read last.
     fn immutable_fields(&self) -> Option<Vec<ImmutableField>>;
 }

@@ -19,7 +19,7 @@ pub(super) fn register_child(machine: &mut Machine<'_>, child: Child) -> Result<
     open_call(machine, &id)?;
     let is_first = !machine.run.children.is_stated(&id);
     machine.run.children.state(&id, &desired).map_err(|why| Failure::Refused(cannot_apply(machine, &id, why)))?;
-    if is_first && machine.rules.form.is_reconciler() {
+    if is_first {
         let inputs = inputs_hash(machine);
         check_stable_contents(machine, &id, desired.fingerprint, inputs)?;
     }
@@ -62,10 +62,10 @@ fn label_selector(kind: &dyn ChildCache) -> Option<LabelSelector> {
     kind.label_selector()?.parse().ok()
 }
 
-/// Records which child the call is about. It fails if a `Reconciler` has returned or ended before the call.
+/// Records which child the call is about. It fails if the reconciler has returned or ended before the call.
 pub(super) fn open_call(machine: &mut Machine<'_>, id: &ChildRef) -> Result<(), Failure> {
     let is_late = machine.run.returned_end().is_some() || machine.run.has_ended();
-    if is_late && machine.rules.form.is_reconciler() {
+    if is_late {
         remember_late_call(machine, id);
         return Err(late_call(machine, id));
     }

@@ -94,7 +94,7 @@ impl Children {
     }
 
     fn check_open(&self) -> Result<(), &'static str> {
-        if self.pruning == Pruning::NotBegun { Ok(()) } else { Err("call prune_children after the last child") }
+        if self.pruning == Pruning::NotBegun { Ok(()) } else { Err("the pruning of this reconcile has begun") }
     }
 }
 

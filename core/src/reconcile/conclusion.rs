@@ -50,7 +50,7 @@ fn facts(machine: &Machine<'_>, verdict: Verdict) -> ReconcileFacts {
         is_namespace_terminating: wait == Some(Wait::NamespaceTerminating),
         awaits_deletion: wait == Some(Wait::Deletion),
         awaits_rollout: machine.run.awaits_rollout(),
-        was_refused_a_slot: machine.run.was_refused_a_slot(),
+        was_refused_a_slot: machine.run.calls.has_deferred(),
     }
 }
 

@@ -70,7 +70,7 @@ impl<'a> FollowUp<'a> {
         let ready_type = machine.rules.ready_type();
         let ready = machine.memory.progress.withheld(&self.cached.masked(ProgressDelay::FIELDS).ok()?, ready_type)?;
         let mut update = StatusReport::default().update(machine.parent, ready_type, [ready].into());
-        update.writes_generation = machine.rules.writes_generation;
+        update.writes_generation = machine.rules.writes_generation();
         WriteStatus::start(machine, update, self.cached).ok().map(State::Writing)
     }
 }

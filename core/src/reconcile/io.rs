@@ -83,8 +83,6 @@ pub enum Notice {
     StatusChanged(StatusChange),
     /// The status is written again and again.
     StatusRewritten { rival: String },
-    /// The server has rejected an apply of the status with this error, so only patches write it.
-    StatusApplyRejected(String),
     /// These status fields are only in memory.
     Unsaved(Value),
     /// Log this mistake of the reconciler.

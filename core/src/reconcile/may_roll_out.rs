@@ -36,7 +36,6 @@ impl Procedure for MayRollOut {
                 State::Asking(rollout) => {
                     let clearance = ready!(rollout.advance(machine))?;
                     machine.run.calls.finish(None);
-                    machine.run.turn.asked();
                     return Poll::Ready(Ok(clearance == Clearance::Proceed));
                 }
             };

@@ -33,7 +33,6 @@ pub struct ParentMemory {
     late_call: Option<Box<LateCall>>,
     retry: Retry,
     is_in_rollout: bool,
-    has_failed: bool,
     has_succeeded: bool,
     /// The end of the first of the latest failed runs in a row.
     failing_since: Option<Time>,
@@ -120,10 +119,7 @@ impl ParentMemory {
 
     /// Records the end of a reconcile, and forgets the children that are gone.
     pub fn finished(&mut self, verdict: &Verdict, is_cached: impl Fn(&ChildRef) -> bool) {
-        match describe_failure(verdict) {
-            Some(_) => self.has_failed = true,
-            None => self.has_succeeded = true,
-        }
+        self.has_succeeded |= describe_failure(verdict).is_none();
         self.children.retain_mut(|child| {
             let was_used = core::mem::take(&mut child.is_used);
             was_used || child.outlasts_object() || is_cached(&child.id)
@@ -165,11 +161,6 @@ impl ParentMemory {
     /// Records that a reconcile asks the rollout about the parent.
     pub(super) fn join_rollout(&mut self) {
         self.is_in_rollout = true;
-    }
-
-    /// True if a reconcile in this process has failed.
-    pub(super) fn has_failed(&self) -> bool {
-        self.has_failed
     }
 
     /// True if a reconcile in this process has ended without a failure.

@@ -1,8 +1,8 @@
 //! The state machine of a reconcile: the reconciler's calls, responses and the time go in, and requests come out.
 //!
 //! ```text
-//! Begin ─┬─► reconciler ─► ApplyChild, SetStatus, MayRollOut ─┬─► Conclude ─► Prune ─► Diagnose ─► Publish ─► verdict
-//!        └─► cleanup ────► Prune (delete_children) ───────────┘      └─► remove the finalizer
+//! Begin ─┬─► reconciler ─► ApplyChild, WriteReport, MayRollOut ─┬─► Conclude ─► Prune ─► Diagnose ─► Publish ─► verdict
+//!        └─► cleanup ────► Prune (delete_children) ─────────────┘      └─► remove the finalizer
 //! ```
 //!
 //! If the [`Policy`] allows it, the library's own timers start a [`FollowUp`] instead, which calls none of the user's
@@ -12,7 +12,7 @@
 //! and each [`Procedure`] in the diagram lasts for one call. A [`Machine`] joins them for one step, which ends with a
 //! [`Request`] or a result. Steps never overlap, but those of concurrent calls can alternate in any order.
 //!
-//! The older form of a controller has no `Begin` or `Conclude`. [`Form`] lists the other differences.
+//! A controller that reconciles by key runs no procedure. Its [`Reconcile`] only records what it has read.
 
 mod after_cleanup;
 mod apply;
@@ -55,7 +55,6 @@ mod rollout;
 mod rollout_candidate;
 mod rollout_reports;
 mod rules;
-mod set_status;
 mod share;
 mod shared_apply;
 mod state;
@@ -73,7 +72,7 @@ mod volumes;
 mod warnings;
 
 pub use crate::operator::pods::{EventTicket, EventTurns, PODS, Pace, Permit, SharedPace};
-pub use crate::operator::volumes::{CLAIMS, Claim};
+pub use crate::operator::volumes::{CLAIMS, Claim, is_stateful_set};
 pub use apply::ApplyChild;
 pub use begin::{Begin, Begun, Function};
 pub use caches::ClaimCache;
@@ -90,9 +89,8 @@ pub use memory::{ChildRecord, ParentMemory};
 pub use misfit_warning::WarnOfMisfit;
 pub use prune::Prune;
 pub use report::WriteReport;
-pub use rollout::{AskRollout, Clearance};
-pub use rules::{Form, Policy, Rules};
-pub use set_status::SetStatus;
+use rollout::AskRollout;
+pub use rules::{Policy, Rules};
 pub use share::ShareFields;
-pub use state::{ManualEnd, Reconcile};
+pub use state::Reconcile;
 pub use unhealthy::{FalseCondition, UnhealthyGroup, UnhealthyParents};

@@ -44,6 +44,11 @@ impl<'a> WriteReport<'a> {
         Box::new(WriteReport { cached, report, facts, write: None, is_second_write: false, has_changed: false })
     }
 
+    /// Starts a call of `save_status`, which writes what was reported so far and leaves `Ready` as it is.
+    pub fn at_once(machine: &mut Machine<'_>, cached: &'a dyn Cached) -> Result<Self, Failure> {
+        machine.run.report(Some(machine.caches), |report| Ok(*WriteReport::new(cached, report.clone(), None)))
+    }
+
     /// Reports that the reconcile is past its deadline. It cannot be cancelled, so it ends later.
     pub fn overdue(machine: &mut Machine<'_>, cached: &'a dyn Cached, deadline: Duration) -> Self {
         let ready = Conclusion::Failed(Verdict::CutShort(deadline)).ready(None);
@@ -58,7 +63,7 @@ impl<'a> WriteReport<'a> {
         }
         let ready_type = machine.rules.policy.ready_type.as_deref().unwrap_or_default();
         let mut update = self.report.update(machine.parent, ready_type, conditions);
-        update.writes_generation = has_ready && machine.rules.writes_generation;
+        update.writes_generation = has_ready && machine.rules.writes_generation();
         if let Some(condition) = machine.run.latest_parent.pending_state() {
             update.renew(condition.clone());
         }

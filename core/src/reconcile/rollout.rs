@@ -26,7 +26,6 @@ use super::machine::{MAX_CONFLICTS, Machine, Outcome, Procedure};
 use super::passwords::find_replaced_password;
 use super::restarts::ReadRestarts;
 use super::rollout_candidate::{add_details, add_findings, candidate};
-use super::rules::Form;
 use crate::operator::children::PatchFormat;
 use crate::operator::rollout::{Census, ROLLOUT_FIELDS, Restarts};
 use crate::operator::rollout::{Decision, RolloutEnding, RolloutEvent, RolloutPhase, RolloutState};
@@ -39,7 +38,7 @@ use core::task::{Poll, ready};
 use serde_json::Value;
 
 /// One decision of the rollout. Its constructors return `None` if the call may proceed without one.
-pub struct AskRollout {
+pub(super) struct AskRollout {
     event: RolloutEvent,
     /// The parent of the first decision.
     cached: Value,
@@ -53,7 +52,7 @@ pub struct AskRollout {
 
 /// The result of an [`AskRollout`].
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
-pub enum Clearance {
+pub(super) enum Clearance {
     /// The call may go ahead.
     #[default]
     Proceed,
@@ -80,7 +79,7 @@ enum ReadFrom {
 
 impl AskRollout {
     /// Tells the rollout how the reconcile has ended.
-    pub fn end(machine: &mut Machine<'_>, ending: RolloutEnding) -> Result<Option<Self>, Failure> {
+    pub(super) fn end(machine: &mut Machine<'_>, ending: RolloutEnding) -> Result<Option<Self>, Failure> {
         if machine.caches.fleet().is_none() || machine.parent.is_terminating {
             return Ok(None);
         }
@@ -89,7 +88,7 @@ impl AskRollout {
 
     /// Tells the rollout that every child was applied or skipped, and that the others were pruned.
     pub(super) fn end_complete(machine: &mut Machine<'_>) -> Result<Option<Self>, Failure> {
-        if !is_gated(machine) {
+        if machine.caches.fleet().is_none() {
             return Ok(None);
         }
         // A release that has replaced a password has failed, even if the children look ready.
@@ -107,7 +106,7 @@ impl AskRollout {
 
     /// Gets a slot for a write or a deletion that needs one.
     pub(super) fn require_slot(machine: &mut Machine<'_>, event: RolloutEvent) -> Result<Option<Self>, Failure> {
-        if is_gated(machine) { AskRollout::start(machine, event) } else { Ok(None) }
+        if machine.caches.fleet().is_some() { AskRollout::start(machine, event) } else { Ok(None) }
     }
 
     /// Makes the first decision about `event`, from the cache. It fails if the controller has no rollout.
@@ -163,8 +162,8 @@ impl AskRollout {
 
     /// Gives up, because the parent was edited or deleted on the server. That event runs the reconciler again.
     fn parent_outdated(&mut self, machine: &Machine<'_>) -> Result<State, Failure> {
-        // The call of a `Reconciler` fails. At the end of a reconcile, and in the older form, the decision is empty.
-        if machine.rules.form.is_reconciler() && !matches!(self.event, RolloutEvent::End(_)) {
+        // A call fails. At the end of a reconcile, the decision is empty.
+        if !matches!(self.event, RolloutEvent::End(_)) {
             return Err(Failure::TryAgain(cannot_roll_out(machine, "it has changed on the server")));
         }
         // The default allows nothing, and writes nothing.
@@ -325,22 +324,6 @@ pub(super) fn creation_note(machine: &mut Machine<'_>) -> Option<String> {
     let mut candidate = candidate(machine, fleet, &latest_parent(machine, fleet).ok()?);
     add_details(machine, &mut candidate).ok()?;
     fleet.rules().creation_note(&machine.parent.reference.uid, &candidate)
-}
-
-/// True if the library asks the rollout before a change.
-fn is_gated(machine: &Machine<'_>) -> bool {
-    if machine.caches.fleet().is_none() {
-        return false;
-    }
-    let turn = &machine.run.turn;
-    match machine.rules.form {
-        Form::Reconciler => true,
-        // The reconciler decides what comes before `may_roll_out`.
-        Form::Older if !turn.has_asked() => false,
-        // It also decides what follows if that returns false. After a deferred call, the library keeps asking.
-        Form::Older if turn.is_waiting() => machine.run.calls.has_deferred(),
-        Form::Older => true,
-    }
 }
 
 /// Returns the controller's rollout, and makes the parent a part of it.

@@ -39,7 +39,6 @@ pub(super) fn add_details(machine: &Machine<'_>, candidate: &mut Candidate) -> R
     let Machine { caches, parent, .. } = *machine;
     candidate.kubectl_name = machine.kubectl_name();
     candidate.is_recreating = parent.notes.has_recreation();
-    candidate.has_failed_here = machine.memory.has_failed();
 
     for child in machine.run.children.applied() {
         let resource = caches.resource(&child.id);

@@ -81,7 +81,7 @@ pub(super) fn report_blockers(machine: &mut Machine<'_>) -> Option<String> {
 pub(super) fn warn_of_unstaged_change(machine: &mut Machine<'_>, child: &ChildRef) {
     let Some(fleet) = machine.caches.fleet() else { return };
     let resource = machine.caches.resource(child);
-    if machine.memory.has_succeeded() || !machine.rules.form.is_reconciler() || !keeps_running(resource) {
+    if machine.memory.has_succeeded() || !keeps_running(resource) {
         return;
     }
     let Ok(Some(parent)) = fleet.fields(&machine.parent.key) else { return };

@@ -13,9 +13,8 @@ use super::task::Task;
 use super::tracked_reads::TrackedReads;
 use super::turn::Turn;
 use super::unsaved_report::SaveHistory;
+use crate::controller::End;
 use crate::controller::concurrency::QueueWait;
-use crate::controller::outcome::describe_failure;
-use crate::controller::{End, Verdict};
 use crate::object::{DynamicObject, Key, KeyRef, Obj, Resource};
 use crate::operator::Readiness;
 use crate::operator::children::Refusal;
@@ -60,16 +59,6 @@ pub struct Reconcile {
     notices: Vec<Notice>,
 }
 
-/// How a reconcile of the older form ends under a rollout.
-pub enum ManualEnd {
-    /// With the reconciler's verdict.
-    AsReturned,
-    /// It is done, because its error says that the parent waits for a slot.
-    Waiting,
-    /// It has returned before `may_roll_out`, which counts as a pause.
-    Paused,
-}
-
 /// What the driver calls.
 impl Reconcile {
     /// Begins a reconcile. `caches` is `None` for a controller that keeps no state.
@@ -98,8 +87,8 @@ impl Reconcile {
         caches: Option<&dyn Caches>,
         access: impl FnOnce(&mut StatusReport) -> Result<R, String>,
     ) -> Result<R, Failure> {
-        let result = if !caches.is_some_and(|caches| caches.rules().form.is_reconciler()) {
-            Err("the controller was not started with Controller::reconcile; use set_status".into())
+        let result = if !caches.is_some_and(|caches| caches.rules().has_reconciler) {
+            Err("the controller was not started with Controller::reconcile; use Api::apply_status".into())
         } else if self.has_ended {
             Err("the reconcile has ended".into())
         } else {
@@ -134,17 +123,6 @@ impl Reconcile {
         self.returned = Some(end);
     }
 
-    /// Decides about the `verdict` of a reconciler that calls `may_roll_out` itself.
-    pub fn manual_end(&self, verdict: &Verdict) -> ManualEnd {
-        if self.calls.has_deferred() && matches!(verdict, Verdict::Retry(_)) {
-            ManualEnd::Waiting
-        } else if !self.turn.has_asked() && describe_failure(verdict).is_none() {
-            ManualEnd::Paused
-        } else {
-            ManualEnd::AsReturned
-        }
-    }
-
     /// Ends the reconcile. Its key can then run again.
     pub fn end(&mut self) {
         self.has_ended = true;
@@ -158,11 +136,6 @@ impl Reconcile {
     /// True if the parent has to wait, for the rollout or because a PersistentVolumeClaim is being deleted.
     pub fn awaits_rollout(&self) -> bool {
         self.turn.is_waiting()
-    }
-
-    /// True if a call has failed because the parent has to wait in the rollout.
-    pub fn was_refused_a_slot(&self) -> bool {
-        self.calls.has_deferred()
     }
 
     /// True if pruning has succeeded.

@@ -1,8 +1,7 @@
-//! [`WriteStatus`]: sends the requests that a [`StatusWrite`] asks for, unless the memory shows that there are none.
+//! [`WriteStatus`]: sends the merge patch of a [`StatusWrite`], unless the memory shows that nothing differs.
 //!
-//! A merge patch changes the values, but owns only those that it changes. An apply changes no value and takes the
-//! ownership of the others. A *migration* updates the API versions in the parent's `managedFields`, because applies
-//! fail once the CRD drops a version that those name.
+//! A *migration* may come first. It updates the API versions in the parent's `managedFields`, because applies fail once
+//! the CRD drops a version that those name. It changes nothing if this is a plan, or if the server rejects it.
 //!
 //! The requests need the parent as the server has it. The first row that applies decides where that comes from:
 //!
@@ -15,17 +14,10 @@
 //! | is any other | it is read from the server |
 //!
 //! ```text
-//! Reading ─► Probing ─► Migrating ─► Applying ─► Patching ─► Applying ─► Stored      each only if it is needed
-//!    ▲          ▲─ dropped version ─────┤           └─ 404 ─► CheckingExistence
+//! Reading ─► Probing ─► Migrating ─► Patching ─► Stored      each only if it is needed
+//!    ▲                                  ├─ 404 ─► CheckingExistence
 //!    └──────────── conflict ────────────┘
 //! ```
-//!
-//! A migration has two causes. It changes nothing if this is a plan, if it finds nothing to update, or if it is rejected.
-//!
-//! | The cause | After a change | After no change |
-//! |---|---|---|
-//! | `managedFields` show that one is due, and none was tried | the requests begin | the requests begin |
-//! | an apply meets a dropped version, for the first time since the read | it is sent again | it is given up |
 
 use super::caches::Cached;
 use super::failure::{ErrorClass, Failure};
@@ -35,10 +27,10 @@ use super::machine::{MAX_CONFLICTS, Machine, Outcome, Procedure};
 use super::status_change::status_change;
 use super::status_memory::{Freshness, ReadyOwner, StatusRecord};
 use crate::object::{Uid, Version, stored_version};
-use crate::operator::children::{PatchFormat, Refusal, Rival};
+use crate::operator::children::{PatchFormat, Rival};
 use crate::operator::ready_notes::ReadyNotes;
-use crate::operator::status::{DroppedFields, MigrationStep, ParentMigration, StatedFields, StatusDigest};
-use crate::operator::status::{StatusSource, StatusStep, StatusTurn, StatusUpdate, StatusWrite};
+use crate::operator::status::{DroppedFields, MigrationStep, ParentMigration, StatusDigest};
+use crate::operator::status::{StatusTurn, StatusUpdate, StatusWrite};
 use crate::operator::view::{ConditionView, metadata};
 use crate::wire::rfc3339;
 use alloc::boxed::Box;
@@ -55,20 +47,13 @@ pub(super) struct WriteStatus {
     state: State,
     /// The parent as it was last seen. It may be null during the first `Reading`.
     live: Value,
-    /// The last read, apply or patch. A migration does not count.
-    last_request: StatusSource,
-    /// The fields of the last successful write.
-    fields: Option<StatedFields>,
     /// Another manager's change, if this write undoes one.
     rival: Option<Rival>,
     conflicts: u32,
-    /// A response has shown another status than the one before it.
+    /// The patch has changed the status.
     has_changed: bool,
-    /// It is remembered for later writes. Once it is set, only a failed apply starts a migration, so that two writers
-    /// with different API versions cannot take turns for ever.
+    /// It is remembered for later writes, so that two writers with different API versions cannot take turns for ever.
     has_tried_migration: bool,
-    /// Since the last read, an apply has failed because `managedFields` name an API version that the CRD has dropped.
-    has_met_dropped_version: bool,
 }
 
 enum State {
@@ -76,7 +61,6 @@ enum State {
     /// A dry run for the migration of `managedFields` to the controller's API version.
     Probing(ParentMigration),
     Migrating,
-    Applying,
     Patching,
     /// A write has got a 404, so either the parent or its status subresource is missing.
     CheckingExistence,
@@ -111,19 +95,15 @@ impl WriteStatus {
 
         let live = cached.to_json()?;
         let digest = last.and_then(|last| last.digest).filter(|_| freshness != Freshness::Behind);
-        let fields = last.and_then(|last| last.fields.clone());
         let mut this = WriteStatus {
-            write: Box::new(StatusWrite::new(update, fields.as_ref(), &live, rfc3339(machine.clocks.unix.as_secs()))),
+            write: Box::new(StatusWrite::new(update, rfc3339(machine.clocks.unix.as_secs()))),
             fingerprint,
             state: State::Reading,
             live,
-            last_request: StatusSource::Read,
-            fields,
             rival: None,
             conflicts: 0,
             has_changed: false,
             has_tried_migration: last.is_some_and(|last| last.has_tried_migration),
-            has_met_dropped_version: false,
         };
         this.yield_foreign_ready(machine);
 
@@ -153,8 +133,6 @@ impl WriteStatus {
     /// Begins the requests for the parent as the server has it, unless a hot loop with another manager delays them.
     fn begin_requests(&mut self, machine: &mut Machine<'_>, live: Value) -> State {
         self.live = live;
-        self.last_request = StatusSource::Read;
-        self.has_met_dropped_version = false;
         self.rival = None;
 
         self.yield_foreign_ready(machine);
@@ -167,7 +145,7 @@ impl WriteStatus {
                 return State::Skipped;
             }
         }
-        if self.is_migration_due(machine) { self.start_migration(machine) } else { self.send_next(machine) }
+        if self.is_migration_due(machine) { self.start_migration(machine) } else { self.send_patch(machine) }
     }
 
     /// Takes `Ready` out of the write if `live` shows that it is another operator's.
@@ -184,23 +162,11 @@ impl WriteStatus {
         self.write.condition("Ready").filter(|_| machine.rules.yields_ready()).map(ConditionView).map(condition_hash)
     }
 
-    /// Sends the next request that the rules ask for: at most one patch, and one successful apply before and after it.
-    fn send_next(&mut self, machine: &mut Machine<'_>) -> State {
-        let (request, state) = match self.write.next(&self.live, self.last_request) {
-            StatusStep::Done => return State::Stored,
-            StatusStep::Patch(patch) => (Request::PatchStatus(PatchFormat::Merge, patch), State::Patching),
-            StatusStep::Apply(body) => (Request::PatchStatus(PatchFormat::Apply, body), State::Applying),
-        };
+    /// Sends the patch, if anything differs.
+    fn send_patch(&mut self, machine: &mut Machine<'_>) -> State {
+        let Some(patch) = self.write.patch(&self.live) else { return State::Stored };
         self.remember_unsettled(machine);
-        machine.send(request, state)
-    }
-
-    /// Goes on after an apply that has succeeded or was given up. The apply that follows the patch is the last request:
-    /// `send_next` would take what the server has defaulted or pruned for a difference, and patch again.
-    fn after_apply(&mut self, machine: &mut Machine<'_>) -> State {
-        let follows_patch = self.last_request == StatusSource::Patch;
-        self.last_request = StatusSource::Apply;
-        if follows_patch { State::Stored } else { self.send_next(machine) }
+        machine.send(Request::PatchStatus(PatchFormat::Merge, patch), State::Patching)
     }
 
     fn is_migration_due(&self, machine: &Machine<'_>) -> bool {
@@ -211,7 +177,7 @@ impl WriteStatus {
     fn start_migration(&mut self, machine: &mut Machine<'_>) -> State {
         // A plan would list it as a change.
         if machine.run.is_plan() {
-            return self.without_migration(machine);
+            return self.end_migration(machine);
         }
         self.remember_unsettled(machine);
         self.continue_migration(machine, ParentMigration::new(&self.live, &machine.parent.manager))
@@ -221,17 +187,17 @@ impl WriteStatus {
         match migration.step() {
             MigrationStep::Probe(patch) => machine.send(Request::ProbeParent(patch), State::Probing(migration)),
             MigrationStep::Patch(patch) => machine.send(Request::PatchParent(patch), State::Migrating),
-            MigrationStep::Done => self.without_migration(machine),
+            MigrationStep::Done => self.end_migration(machine),
         }
     }
 
-    /// Goes on although nothing was migrated. An apply that has needed the migration is given up.
-    fn without_migration(&mut self, machine: &mut Machine<'_>) -> State {
+    /// Goes on to the patch, whether or not anything was migrated.
+    fn end_migration(&mut self, machine: &mut Machine<'_>) -> State {
         self.has_tried_migration = true;
-        if self.has_met_dropped_version { self.after_apply(machine) } else { self.send_next(machine) }
+        self.send_patch(machine)
     }
 
-    /// Takes the response to a successful apply or patch.
+    /// Takes the response to a successful patch. What still differs is what the server defaults or prunes.
     fn status_written(&mut self, machine: &mut Machine<'_>, live: Value) {
         if live["status"] != self.live["status"] {
             self.has_changed = true;
@@ -252,22 +218,7 @@ impl WriteStatus {
             machine.parent.key, machine.rules.parents,
         );
         machine.notify(Notice::Limited(Limitation::Migration, message));
-        Ok(self.without_migration(machine))
-    }
-
-    /// A server or an object that does not allow an apply must not block the status.
-    fn apply_failed(&mut self, machine: &mut Machine<'_>, failure: Failure) -> Result<State, Failure> {
-        if failure.refusal() == Refusal::DroppedVersion {
-            // The first such apply is sent again after a migration, and the second is given up.
-            let is_first = !self.has_met_dropped_version;
-            self.has_met_dropped_version = true;
-            return Ok(if is_first { self.start_migration(machine) } else { self.after_apply(machine) });
-        }
-        if failure.is(ErrorClass::Rejected) {
-            machine.notify(Notice::StatusApplyRejected(failure.to_string()));
-            return Ok(self.after_apply(machine));
-        }
-        self.write_failed(machine, failure)
+        Ok(self.end_migration(machine))
     }
 
     /// Handles the failures that any write or dry run can have.
@@ -286,13 +237,11 @@ impl WriteStatus {
     fn finish_stored(&mut self, machine: &mut Machine<'_>) -> DroppedFields {
         machine.memory.status.conditions_written(&self.live);
         let dropped = self.write.dropped_fields(&self.live, &machine.rules.parents);
-        if dropped.is_empty() || !machine.rules.form.is_reconciler() {
+        if dropped.is_empty() {
             self.remember_settled(machine, Some(StatusDigest::of(&self.live)));
         } else {
             // The next write sends the dropped fields again, so that they are stored once the CRD has them.
             self.remember_unsettled(machine);
-        }
-        if !dropped.is_empty() {
             let message = format!("{} {}: {dropped}. This is reported once", machine.rules.parents, machine.parent.key);
             machine.notify(Notice::Limited(Limitation::DroppedFields, message));
         }
@@ -309,8 +258,7 @@ impl WriteStatus {
     }
 
     /// Records that `live` has the wanted status.
-    fn remember_settled(&mut self, machine: &mut Machine<'_>, digest: Option<StatusDigest>) {
-        self.fields = self.write.stated_fields().or(self.fields.take());
+    fn remember_settled(&self, machine: &mut Machine<'_>, digest: Option<StatusDigest>) {
         machine.memory.status.fight.stated(&self.write);
         if let Some(hash) = self.yielding_ready_hash(machine) {
             machine.memory.status.owner_found(ReadyOwner::Ours(hash));
@@ -332,7 +280,6 @@ impl WriteStatus {
             lists: machine.caches.parent_lists(),
             fingerprint: None,
             digest: None,
-            fields: self.fields.clone(),
             has_tried_migration: self.has_tried_migration,
         }
     }
@@ -359,23 +306,14 @@ impl Procedure for WriteStatus {
                 State::Migrating => match ready!(machine.object()) {
                     Ok(live) => {
                         self.live = live;
-                        self.has_tried_migration = true;
-                        self.send_next(machine)
+                        self.end_migration(machine)
                     }
                     Err(failure) => self.migration_failed(machine, failure)?,
-                },
-                State::Applying => match ready!(machine.object()) {
-                    Ok(live) => {
-                        self.status_written(machine, live);
-                        self.after_apply(machine)
-                    }
-                    Err(failure) => self.apply_failed(machine, failure)?,
                 },
                 State::Patching => match ready!(machine.object()) {
                     Ok(live) => {
                         self.status_written(machine, live);
-                        self.last_request = StatusSource::Patch;
-                        self.send_next(machine)
+                        State::Stored
                     }
                     Err(failure) => self.write_failed(machine, failure)?,
                 },

@@ -5,7 +5,7 @@ use super::failure::Failure;
 use super::unsaved_report::UnsavedReport;
 use crate::object::{Uid, Version, VersionRef, stored_version};
 use crate::operator::children::Parent;
-use crate::operator::status::{DroppedFields, StatedFields, StatusDigest, StatusFight};
+use crate::operator::status::{DroppedFields, StatusDigest, StatusFight};
 use crate::operator::view::conditions;
 use alloc::boxed::Box;
 use serde_json::Value;
@@ -32,8 +32,6 @@ pub(super) struct StatusRecord {
     pub(super) fingerprint: Option<u64>,
     /// The digest of the server's last response, unless a write of ours may have followed.
     pub(super) digest: Option<StatusDigest>,
-    /// The fields of the last successful write.
-    pub(super) fields: Option<StatedFields>,
     /// This process has tried to migrate the object's `managedFields`, whatever the result.
     pub(super) has_tried_migration: bool,
 }

@@ -1,6 +1,4 @@
-//! [`Task`]: what a reconcile is for.
-//!
-//! `Begin` chooses the task. The older form of a controller has no `Begin`, so its task is always `Reconcile`.
+//! [`Task`]: what a reconcile is for. `Begin` chooses it.
 
 use crate::object::{DynamicObject, Obj};
 

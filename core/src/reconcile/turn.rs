@@ -16,7 +16,6 @@ use alloc::vec::Vec;
 #[derive(Default)]
 pub(super) struct Turn {
     admission: Admission,
-    has_asked: bool,
     is_slot_unused: bool,
     stall: Option<Readiness>,
 }
@@ -51,11 +50,6 @@ impl Turn {
         self.stall = stall;
     }
 
-    /// Records that `may_roll_out` returns.
-    pub(super) fn asked(&mut self) {
-        self.has_asked = true;
-    }
-
     /// Records that a child is written or deleted.
     pub(super) fn child_written(&mut self) {
         self.is_slot_unused = false;
@@ -82,11 +76,6 @@ impl Turn {
     /// The children that a waiting parent has had, and lacks.
     pub(super) fn missing(&self) -> &[String] {
         if let Admission::Waiting { missing, .. } = &self.admission { missing } else { &[] }
-    }
-
-    /// True once `may_roll_out` has returned.
-    pub(super) fn has_asked(&self) -> bool {
-        self.has_asked
     }
 
     /// True if `may_roll_out` has taken a slot, and no child was written since.

@@ -59,7 +59,7 @@ impl Point<'_> {
         has_ended_early(reconciled) || self.fresh.counterpart(reconciled).is_none_or(has_ended_early)
     }
 
-    /// True if a reconciler without `prune_children` shows a sign of waiting that it did not show at `earlier`.
+    /// True if a reconcile that has not pruned shows a sign of waiting that it did not show at `earlier`.
     pub(super) fn seems_to_wait(&self, reconciled: &Reconciled, earlier: &Outcome) -> bool {
         if reconciled.has_pruned {
             return false;

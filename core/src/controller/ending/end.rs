@@ -5,7 +5,7 @@ use crate::time::Duration;
 
 /// What a reconciler or a cleanup returns to `Controller::reconcile`. The library then prunes, and writes `Ready`.
 ///
-/// The older `Controller::start` takes an [`Outcome`](crate::controller::Outcome) instead, and observers receive a
+/// `Controller::start`, which reconciles by key, takes an [`Outcome`](crate::controller::Outcome) instead, and observers receive a
 /// [`Verdict`](crate::controller::Verdict) for either.
 ///
 /// | The reconciler returns | Children that it has not applied | `Ready` |

@@ -36,10 +36,9 @@ pub(crate) const IGNORE_MISFITS: &str = "informer:ignore-misfits";
 const LIBRARY_MEMBERS: [&str; 2] = ["conditions", "observedGeneration"];
 
 /// What becomes of a stored status value that does not fit its type.
-#[derive(Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Misfits {
     /// It is an error.
-    #[default]
     Reject,
     /// It counts as missing.
     Ignore,
@@ -132,7 +131,7 @@ fn check_kept(stored: &Value, fitted: &Value) -> Result<(), DecodeError> {
         if let Some(path) = first_change(value, &fitted[name]).filter(|_| !LIBRARY_MEMBERS.contains(&name.as_str())) {
             return Err(DecodeError::new(format_args!(
                 "status.{name}{path} does not fit its type, and may be from a newer release; correct it, or accept it \
-                 with #[serde(other)] or Reconciler::lenient_status"
+                 with #[serde(other)]"
             )));
         }
     }

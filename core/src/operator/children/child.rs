@@ -119,9 +119,8 @@ impl Child {
     ///
     /// Only its owner reference, its annotation and the labels that its informer selects are restored.
     ///
-    /// Rotate a create-only password with `kubectl patch` or `replace`. If a Secret or ConfigMap is deleted, a controller from
-    /// `Controller::reconcile` waits for it to be restored, unless you add [`recreate`](Self::recreate). The older forms create
-    /// a new one.
+    /// Rotate a create-only password with `kubectl patch` or `replace`. If a Secret or ConfigMap is deleted, the controller
+    /// waits for it to be restored, unless you add [`recreate`](Self::recreate).
     ///
     /// See the example on [`Child`].
     pub fn create_only(mut self) -> Self {

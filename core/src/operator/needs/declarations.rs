@@ -20,7 +20,7 @@ pub enum StatusUse {
     /// The library cannot write it.
     #[default]
     Never,
-    /// The reconciler may call `set_status`.
+    /// The reconciler may report fields or conditions of a built-in kind, whose `Ready` the library leaves.
     Possible,
     /// The library writes it after each reconcile.
     Always,
@@ -69,16 +69,14 @@ impl Needs {
             self.add_on(kind, "", &["create", "patch", "delete"], &because(writes, &does));
             self.add_on(kind, "", &["get"], &because(Warning, &does));
         }
-        for kind in
-            controller.children.iter().filter(|kind| controller.has_reconciler && pods::has_pods(&kind.resource))
-        {
+        for kind in controller.children.iter().filter(|kind| pods::has_pods(&kind.resource)) {
             for resource in [pods::PODS, pods::EVENTS] {
                 let why = format!("the controller {} reports why Pods do not start", controller.name);
                 self.add_optional(resource, &["list"], kind, why);
             }
         }
         let is_cron_job = |kind: &&KindUse| kind.resource.group == "batch" && kind.resource.plural == "cronjobs";
-        for kind in controller.children.iter().filter(|_| controller.has_reconciler).filter(is_cron_job) {
+        for kind in controller.children.iter().filter(is_cron_job) {
             let why = format!("the controller {} checks what the Pods of its CronJobs use", controller.name);
             self.add_optional(pods::PODS, &["list"], kind, why);
         }
@@ -87,7 +85,7 @@ impl Needs {
             self.add_watch(kind, &because(NotReady, &does));
             self.add_on(kind, "", &["get"], &because(Warning, &does));
         }
-        for kind in controller.children.iter().filter(|_| controller.has_reconciler) {
+        for kind in &controller.children {
             self.add_volume_checks(&controller.name, kind);
         }
         for kind in &controller.sources {

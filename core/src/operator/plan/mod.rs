@@ -15,7 +15,7 @@ mod version;
 
 pub use message::{restrict_status, restrict_warning};
 pub use name::ObjectName;
-pub use planner::{Effect, Ending, Planner};
+pub use planner::{Effect, Planner};
 pub(crate) use version::mark_changed;
 pub use version::{mark_if_changed, restore_preconditions};
 

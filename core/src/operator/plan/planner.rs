@@ -44,16 +44,6 @@ pub enum Effect<'a> {
     },
 }
 
-/// How a reconcile has ended.
-pub struct Ending<'a> {
-    /// The name of its controller.
-    pub controller: &'a str,
-    /// How it has failed, as in `panicked: no image`; `None` if it has succeeded.
-    pub failure: Option<&'a str>,
-    /// The controller has children, and the reconcile has not pruned them.
-    pub has_skipped_prune: bool,
-}
-
 /// Collects the entries of a plan. The parent is `None` for writes and problems outside any reconcile.
 #[derive(Default)]
 pub struct Planner {
@@ -139,15 +129,12 @@ impl Planner {
         self.entry(Some(parent)).is_paused = true;
     }
 
-    /// Adds the end of a reconcile.
-    pub fn reconciled(&mut self, parent: &ObjectName, ending: &Ending<'_>) {
+    /// Adds the end of a reconcile by `controller`. `failure` says how it has failed, as in `panicked: no image`.
+    pub fn reconciled(&mut self, parent: &ObjectName, controller: &str, failure: Option<&str>) {
         self.reconciled.insert(parent.clone());
-        let problem = match ending.failure {
-            Some(failure) => failure,
-            None if ending.has_skipped_prune => "returned before prune_children",
-            None => return,
-        };
-        self.incomplete(Some(parent), &format!("the reconcile of controller {} {problem}", ending.controller));
+        if let Some(failure) = failure {
+            self.incomplete(Some(parent), &format!("the reconcile of controller {controller} {failure}"));
+        }
     }
 
     /// How many parents have been reconciled.

@@ -95,11 +95,6 @@ impl ReadinessMemory {
         (self.schema.is_none() || self.is_schema_wanted) && self.next_read <= now
     }
 
-    /// True if a verdict has depended on the schema since it was last requested.
-    pub fn is_schema_wanted(&self) -> bool {
-        self.is_schema_wanted
-    }
-
     /// Records the result of a request for the schema. After a failure, an earlier schema stays in use.
     pub fn schema_read(&mut self, schema: Option<StatusSchema>, now: Time) {
         let retry_delay = Limiter::exponential(FIRST_SCHEMA_RETRY, SCHEMA_MAX_AGE).backoff(self.failed_reads);

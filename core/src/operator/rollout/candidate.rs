@@ -59,8 +59,6 @@ pub struct Candidate {
     pub is_recreating: bool,
     /// One of its PVCs is being deleted, so its Pods must stay as they are.
     pub has_deleted_claim: bool,
-    /// This process has seen a reconcile of it fail, so a failure in its status may be one of this revision.
-    pub has_failed_here: bool,
     /// How the administrator names it, as in `databases.example.com orders -n shop`.
     pub kubectl_name: String,
     /// This reconcile has found a child missing that cannot be created again.
@@ -259,11 +257,8 @@ impl Candidate {
         // An edit was admitted, and no reconcile of it has reported its result.
         let admitted = self.state.as_ref().and_then(|state| state.generation);
         let was_interrupted = ready.observed_generation().is_some_and(|reported| Some(reported) < admitted);
-        self.was_failing() || has_waited || was_interrupted
-    }
-
-    pub(super) fn was_failing(&self) -> bool {
-        [RECONCILE_FAILED, NOT_APPLIED].contains(&self.ready().reason())
+        let has_failed = [RECONCILE_FAILED, NOT_APPLIED].contains(&ready.reason());
+        has_failed || has_waited || was_interrupted
     }
 
     /// The children that existed when `notes` were taken, and that it has lost.

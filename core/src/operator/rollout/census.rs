@@ -1,7 +1,7 @@
 //! [`Census`]: what the stored states of all parents say about a revision. It comes from an index of the cache.
 
 use super::candidate::Candidate;
-use super::settings::{Gating, RolloutRules};
+use super::settings::RolloutRules;
 use super::state::{RolloutPhase, RolloutState};
 use super::trial::Blame;
 use crate::object::{Key, Version};
@@ -66,7 +66,7 @@ impl RolloutRules {
 
     pub(super) fn roles(&self, state: &RolloutState, is_canary: bool) -> Vec<Role> {
         let trial = &state.notes.trial;
-        let is_returning = self.gates_every_write() && self.has_left_revision(state);
+        let is_returning = self.has_left_revision(state);
         let Some(blame) = self.blame(state) else { return Vec::from_iter(is_returning.then_some(Role::Returning)) };
         let is_holder = self.is_holder(state);
         let is_progressing = state.phase == RolloutPhase::Progressing;
@@ -110,15 +110,8 @@ impl RolloutRules {
 
     /// What a failure in this state is blamed on; `None` if the state says nothing about this revision.
     fn blame(&self, state: &RolloutState) -> Option<Blame> {
-        match self.gating {
-            Gating::EveryWrite if state.target != self.revision() => None,
-            Gating::EveryWrite if state.notes.trial.is_spare => Some(Blame::Revision),
-            Gating::EveryWrite => Some(state.notes.trial.blame),
-            // `may_roll_out` stores no blame, and its slots outlast their revision. The phase picks the blame that has
-            // the right effect: `Revision` keeps a slot, and `Disruption` lets it lapse once the revision is proven.
-            Gating::MayRollOut if state.phase == RolloutPhase::Progressing => Some(Blame::Revision),
-            Gating::MayRollOut => Some(Blame::Disruption),
-        }
+        let trial = &state.notes.trial;
+        (state.target == self.revision()).then_some(if trial.is_spare { Blame::Revision } else { trial.blame })
     }
 }
 
@@ -133,9 +126,9 @@ pub struct Census<'a> {
 }
 
 impl Census<'_> {
-    /// True once a witness has run the revision for the repair timeout. With `may_roll_out`, any success serves.
+    /// True once a witness has run the revision for the repair timeout.
     pub(super) fn is_proven(self) -> bool {
-        if self.rules.gates_every_write() { self.old(Role::Witness) > 0 } else { self.count(Role::Success) > 0 }
+        self.old(Role::Witness) > 0
     }
 
     pub(super) fn count(self, role: Role) -> usize {

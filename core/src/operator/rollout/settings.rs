@@ -142,8 +142,8 @@ impl Rollout {
 
     /// Sets how many parents may change at once, in each shard. With 0, an administrator releases each one.
     ///
-    /// By default a `Reconciler` starts with one. Each success adds one, up to a tenth of the parents, and there is only one while a
-    /// parent is failing. With `Controller::start`, the default is always one.
+    /// By default a rollout starts with one. Each success adds one, up to a tenth of the parents, and there is only one while a
+    /// parent is failing.
     #[doc(alias = "maxUnavailable", alias = "slots")]
     pub fn max_parents(mut self, count: usize) -> Self {
         self.max_parents = Some(count);
@@ -179,31 +179,16 @@ impl Rollout {
     }
 }
 
-/// When a controller asks its rollout.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Gating {
-    /// The library asks before each write of a `Reconciler`, and sees how each reconcile ends. All rules apply.
-    EveryWrite,
-    /// The reconciler calls `may_roll_out`, in the older form of a controller. An edit does not wait, a slot outlasts
-    /// its revision, and no blame, relapse or rollback is recorded.
-    MayRollOut,
-}
-
 /// The rules of a [`Rollout`] in one controller.
 #[derive(Clone, Debug)]
 pub struct RolloutRules {
     settings: Rollout,
-    pub(super) gating: Gating,
 }
 
 impl RolloutRules {
     /// The rules for these settings.
-    pub fn new(settings: Rollout, gating: Gating) -> Self {
-        RolloutRules { settings, gating }
-    }
-
-    pub(super) fn gates_every_write(&self) -> bool {
-        self.gating == Gating::EveryWrite
+    pub fn new(settings: Rollout) -> Self {
+        RolloutRules { settings }
     }
 
     /// Validates the revision. Fails if it could not be stored.
@@ -223,7 +208,7 @@ impl RolloutRules {
 
     /// The number of slots; `None` if that depends on the successes so far.
     pub(super) fn fixed_limit(&self) -> Option<usize> {
-        self.settings.max_parents.or((self.gating == Gating::MayRollOut).then_some(1))
+        self.settings.max_parents
     }
 
     /// The value of `Rollout::repair_timeout`.

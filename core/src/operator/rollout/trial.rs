@@ -28,7 +28,7 @@ pub(super) enum Blame {
     Revision,
     /// It had been unready for less than the repair timeout, as in a node drain.
     Disruption,
-    /// Any other case, such as an edit, failing reconciles, a failure in an earlier slot, or `Gating::MayRollOut`.
+    /// Any other case, such as an edit, failing reconciles, or a failure in an earlier slot.
     #[default]
     InDoubt,
     /// It had been unready for the repair timeout, or it was in doubt and the revision works for others.

@@ -1,9 +1,8 @@
 //! [`ConditionChanges`]: edits a stored list of conditions, and keeps the members that [`Condition`] does not have.
 
-use super::fields::StatusOwnership;
 use crate::object::Condition;
-use crate::operator::json::{hash, items, members, text};
-use crate::operator::view::{ConditionView, Conditions, conditions, type_of};
+use crate::operator::json::{hash, items, managed_fields, members, text};
+use crate::operator::view::{ConditionView, Conditions, conditions, metadata, type_of};
 use alloc::string::String;
 use alloc::vec::Vec;
 use serde_json::{Value, json};
@@ -63,12 +62,12 @@ impl ConditionChanges {
     }
 
     /// True if the server may have a condition to remove, although the type of `cached` shows no conditions.
-    pub(super) fn may_hide_removal(&self, cached: &Value, ownership: &StatusOwnership<'_>) -> bool {
-        let owners = ownership.cursor().field("conditions");
-        let has_owner = owners.ours.owns_any() || owners.others.owns_any();
+    pub(super) fn may_hide_removal(&self, cached: &Value) -> bool {
+        let has_owner = metadata(cached).managed_fields().any(|entry| !entry.status_fields()["f:conditions"].is_null());
+        let are_owners_unknown = managed_fields(cached).is_empty();
         // The server sets some conditions, such as `PodScheduled`, without an owner.
         let is_metadata_only = type_of(cached).kind() == "PartialObjectMetadata";
-        let may_exist = has_owner || !ownership.is_tracked || is_metadata_only;
+        let may_exist = has_owner || are_owners_unknown || is_metadata_only;
         let shows_none = conditions(cached).iter().next().is_none();
         !self.removed_types.is_empty() && shows_none && may_exist
     }

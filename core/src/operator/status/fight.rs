@@ -8,7 +8,6 @@
 //! | One was not stated with this value before | The controller's own change | `Write` |
 //! | Each was stated with this value before | A correction of drift | `Repair`, or `Wait` after too many in a row |
 
-use super::fields::StatusOwnership;
 use super::{StatusUpdate, StatusWrite};
 use crate::operator::children::{Rewrites, Rival};
 use crate::operator::fieldset::{field_element, item_element};
@@ -78,8 +77,7 @@ impl StatusFight {
     pub fn turn(&mut self, now: Time, write: &StatusWrite, live: &Value) -> StatusTurn {
         let update = &write.update;
         self.forget_changed(update);
-        let ownership = StatusOwnership::of(live, &update.manager);
-        let patch = write.patch(live, &ownership);
+        let patch = write.changes(live);
         let fields = patch.keys().filter(|name| *name != "conditions").map(|name| Part::Field(name));
         let conditions = update.conditions.differing(conditions(live).0).map(Part::Condition);
 
@@ -136,24 +134,19 @@ impl StatusFight {
         }
     }
 
-    /// Forgets the parts to which `update` gives another value, and the fields that it removes.
+    /// Forgets the parts to which `update` gives another value.
     fn forget_changed(&mut self, update: &StatusUpdate) {
         let parts: Vec<_> = parts(update).collect();
-        let removes_other_fields = update.fields.replacement().is_some();
-        self.stated.retain(|old| match (parts.iter().find(|new| new.id == old.id), old.id) {
-            (Some(new), _) => new.value == old.value,
-            (None, PartId::Field(_)) => !removes_other_fields,
-            (None, PartId::Condition(_)) => true,
-        });
+        self.stated.retain(|old| parts.iter().find(|new| new.id == old.id).is_none_or(|new| new.value == old.value));
     }
 }
 
 /// The parts that `update` states.
 fn parts(update: &StatusUpdate) -> impl Iterator<Item = StatedPart> {
     let stated = |part: Part<'_>, value: &Value| StatedPart { id: part.id(), value: hash(value) };
-    let fields = members(update.fields.json()).map(move |(name, value)| stated(Part::Field(name), value));
+    let fields = members(&update.fields).map(move |(name, value)| stated(Part::Field(name), value));
     let generation =
-        update.states_generation().then(|| stated(Part::Field("observedGeneration"), &update.generation.into()));
+        update.writes_generation.then(|| stated(Part::Field("observedGeneration"), &update.generation.into()));
     let conditions = update.conditions.stated().map(move |(type_, value)| stated(Part::Condition(type_), value));
     fields.chain(generation).chain(conditions)
 }
@@ -176,8 +169,7 @@ mod tests {
     use alloc::string::ToString;
 
     fn write(fields: &Value, conditions: &[Condition]) -> StatusWrite {
-        let update = StatusUpdate::new(fields, conditions.into(), None, "c").unwrap();
-        StatusWrite::new(update, None, &Value::Null, "now".into())
+        StatusWrite::new(StatusUpdate::new(fields.clone(), conditions.into(), None, "c"), "now".into())
     }
 
     fn written_by_rival(status: Value, set: Value) -> Value {
@@ -210,8 +202,8 @@ mod tests {
             (write(&json!({"list": [1]}), &[]), json!({"list": [2]}), json!({"f:list": {}}), "list"),
             (write(&json!({"a": "pruned", "n": 1}), &[]), json!({"n": 2}), json!({"f:n": {}}), "n"),
             (write(&json!({"m": {"a": 1}}), &[]), json!({"m": {"a": 2}}), json!({"f:m": {"f:a": {}}}), "m.a"),
-            (write(&Value::Null, &ready), theirs.clone(), by_type, condition),
-            (write(&Value::Null, &[Condition::absent("Ready")]), theirs, json!({"f:conditions": {}}), condition),
+            (write(&json!({}), &ready), theirs.clone(), by_type, condition),
+            (write(&json!({}), &[Condition::absent("Ready")]), theirs, json!({"f:conditions": {}}), condition),
         ] {
             let (_, reports) = fight(&write, &written_by_rival(status, set));
             assert_eq!(reports, [format!("the field manager \"rival\" changes status.{part}")]);
@@ -229,7 +221,7 @@ mod tests {
             assert_eq!(fight(&contested, &live).0.turn(Time::ZERO, &own, &live), StatusTurn::Write);
         }
         // Returning to an earlier value is a change too, but a call about other parts does not hide the fight.
-        for (between, is_own) in [(json!({"n": 3}), true), (json!({}), true), (Value::Null, false)] {
+        for (between, is_own) in [(json!({"n": 3}), true), (json!({}), false)] {
             let (mut fight, _) = fight(&contested, &live);
             fight.stated(&write(&between, &condition));
             assert_eq!(fight.turn(Time::ZERO, &contested, &live) == StatusTurn::Write, is_own, "{between}");

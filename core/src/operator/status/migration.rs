@@ -50,8 +50,8 @@ impl ParentMigration {
             .any(|entry| entry.api_version() != Some(api_version) && is_ours(entry, manager))
     }
 
-    /// Starts a migration that [is due](Self::is_due), or after an apply has failed for a version that is gone. `live`
-    /// is from the server.
+    /// Starts a migration that [is due](Self::is_due), or after an apply of shared fields has failed for a version that
+    /// is gone. `live` is from the server.
     pub(crate) fn new(live: &Value, manager: &str) -> Self {
         let others = metadata(live).managed_fields().filter(|entry| !is_ours(*entry, manager));
         let versions = others.map(|entry| entry.api_version().unwrap_or_default());

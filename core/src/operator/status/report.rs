@@ -4,7 +4,7 @@
 //! field, such as the id of a resource outside the cluster.
 //!
 //! 1. `cx.report` gets the [`fields`](StatusReport::fields), lets the reconciler change them, and adds that as an
-//!    [`edit`](StatusReport::edit). `set_status` calls [`state`](StatusReport::state) instead.
+//!    [`edit`](StatusReport::edit).
 //! 2. The library writes the [`update`](StatusReport::update), and marks the fields as [`saved`](StatusReport::saved).
 //! 3. If some are left unsaved, the next reconcile starts with a [`rebase`](StatusReport::rebase).
 //!
@@ -12,7 +12,7 @@
 //! or if the server has dropped the field because the CRD lacks it.
 
 use super::dropped::is_zero;
-use super::update::{StatusFields, StatusUpdate};
+use super::update::StatusUpdate;
 use super::{DroppedFields, RESERVED};
 use crate::object::Condition;
 use crate::operator::children::Parent;
@@ -79,15 +79,6 @@ impl StatusReport {
         }
         edits.add_patch(patch);
         Ok(())
-    }
-
-    /// Adds the fields of a call of `set_status`. A null field counts as not set. `status` is that of the parent.
-    pub fn state(&mut self, status: &Value, update: &StatusUpdate) {
-        let edits = self.start(status);
-        for (name, value) in members(update.fields.json()).filter(|(_, value)| !value.is_null()) {
-            edits.wanted[name] = value.clone();
-        }
-        normalize(&mut edits.wanted);
     }
 
     /// Adds a condition. It replaces an earlier one of its type.
@@ -180,8 +171,8 @@ impl StatusReport {
     /// The write of this report, with the library's conditions in place of the reported one of `ready_type`.
     pub fn update(&self, parent: &Parent, ready_type: &str, library: Vec<Condition>) -> StatusUpdate {
         let reported = self.conditions.iter().filter(|condition| condition.type_ != ready_type).cloned();
-        let fields = StatusFields::Patch(self.unsaved_patch().into());
-        StatusUpdate::of(fields, reported.chain(library).collect(), parent.generation, &parent.manager)
+        let fields = self.unsaved_patch().into();
+        StatusUpdate::new(fields, reported.chain(library).collect(), parent.generation, &parent.manager)
     }
 
     /// Returns the edits so far. The first call starts them from `status`.

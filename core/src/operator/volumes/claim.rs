@@ -60,7 +60,8 @@ pub(crate) struct ClaimUse {
     pod: String,
 }
 
-pub(crate) fn is_stateful_set(resource: &Resource) -> bool {
+/// True for the resource of StatefulSets, whose controller needs a cache of claims.
+pub fn is_stateful_set(resource: &Resource) -> bool {
     resource.group == STATEFUL_SETS.group && resource.plural == STATEFUL_SETS.plural
 }
 

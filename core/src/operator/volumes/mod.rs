@@ -9,7 +9,7 @@ mod record;
 #[cfg(test)]
 mod tests;
 
-pub use claim::{CLAIMS, Claim};
-pub(crate) use claim::{ClaimUse, SET_FIELDS, STATEFUL_SETS, claims_of, is_stateful_set, owns_volumes, rescue};
+pub use claim::{CLAIMS, Claim, is_stateful_set};
+pub(crate) use claim::{ClaimUse, SET_FIELDS, STATEFUL_SETS, claims_of, owns_volumes, rescue};
 pub(crate) use generated::{GENERATED, Generated, NewSecret, SECRET_FIELDS};
 pub(crate) use record::{ACCEPTED, RECORD_FIELDS, VolumeRecord};

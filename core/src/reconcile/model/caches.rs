@@ -7,8 +7,9 @@ use crate::object::{DynamicObject, Key, Meta, Obj, Object, Resource, Version};
 use crate::operator::Readiness;
 use crate::operator::children::{ImmutableField, Parent, is_child_of, is_prunable_child_of, shared_managers};
 use crate::operator::readiness::{Clocks, Judge, ReadinessMemory};
+use crate::operator::rollout::is_restored_child_of;
 use crate::operator::rollout::{Census, ParentCache, ROLLOUT_FIELDS, Rollout, RolloutRules, RolloutState, Slots};
-use crate::operator::rollout::{Gating, is_restored_child_of};
+use crate::operator::volumes::is_stateful_set;
 use crate::reconcile::{Cached, Caches, ChildCache, ChildState, Claim, ClaimCache, Failure, FleetCache, KeyAndObject};
 use crate::reconcile::{
     EventTicket, EventTurns, Pace, Permit, Policy, Rules, SharedPace, Unwanted, dynamic, input_version,
@@ -99,8 +100,7 @@ impl Informers {
         if setup.replaces_stuck_pods {
             rollout = rollout.replace_stuck_pods();
         }
-        let rules = Rules::new(parents(setup.is_cluster_scoped), setup.is_automatic.then_some(policy), true);
-        let gating = if setup.is_automatic { Gating::EveryWrite } else { Gating::MayRollOut };
+        let rules = Rules::new(parents(setup.is_cluster_scoped), Some(policy));
         let host = Arc::default();
         let cache = |kind: Kind| Cache {
             kind,
@@ -115,7 +115,7 @@ impl Informers {
             setup,
             caches: Kind::ALL.map(cache),
             rules,
-            rollout: RolloutRules::new(rollout, gating),
+            rollout: RolloutRules::new(rollout),
             slots: Mutex::default(),
             pace: Mutex::default(),
             event_turns: Mutex::default(),
@@ -243,7 +243,7 @@ impl Caches for Informers {
         input_version(&secrets.resource, secrets.object(key))
     }
     fn claims(&self, kind: usize) -> Option<&dyn ClaimCache> {
-        self.rules.watches_claims_of(&self.caches[kind].resource).then_some(self.cache(Kind::Claim) as _)
+        is_stateful_set(&self.caches[kind].resource).then_some(self.cache(Kind::Claim) as _)
     }
     fn pace(&self) -> Option<&dyn SharedPace> {
         self.setup.diagnoses.then_some(self as _)
@@ -381,9 +381,6 @@ impl ChildCache for Cache {
         }
     }
     fn is_schema_due(&self, _: Time) -> bool {
-        false
-    }
-    fn is_schema_wanted(&self) -> bool {
         false
     }
     fn immutable_fields(&self) -> Option<Vec<ImmutableField>> {

@@ -12,13 +12,8 @@ use crate::controller::{End, Verdict};
 use crate::object::{DynamicObject, Obj};
 use crate::operator::children::{Child, Parent, is_shared};
 use crate::operator::readiness::Clocks;
-use crate::operator::rollout::RolloutEnding;
-use crate::reconcile::{
-    ApplyChild, AskRollout, Begin, Cached, Conclude, Failure, FleetCache, FollowUp, Function, Machine, StepContext,
-};
-use crate::reconcile::{
-    ManualEnd, MayRollOut, ParentMemory, Procedure, Reconcile, Request, Response, ShareFields, Step, Traffic,
-};
+use crate::reconcile::{ApplyChild, Begin, Cached, Conclude, Failure, FollowUp, Function, Machine, StepContext};
+use crate::reconcile::{ParentMemory, Procedure, Reconcile, Request, Response, ShareFields, Step, Traffic};
 use alloc::collections::BTreeSet;
 use alloc::rc::Rc;
 use core::cell::{Cell, RefCell};
@@ -77,12 +72,7 @@ impl Run {
     }
 
     pub(super) async fn reconcile(self: Rc<Self>, reconciler: Reconciler) -> Verdict {
-        let session = Session::new(&self, &self.cached);
-        if reconciler.setup.is_automatic {
-            session.concluded(&reconciler).await
-        } else {
-            session.older_form(&reconciler).await
-        }
+        Session::new(&self, &self.cached).reconcile(&reconciler).await
     }
 }
 
@@ -91,7 +81,7 @@ impl<'a> Session<'a> {
         Session { run, parent: Parent::new(object, MANAGER.into()).unwrap(), json: object.to_json().unwrap() }
     }
 
-    async fn concluded(&self, reconciler: &Reconciler) -> Verdict {
+    async fn reconcile(&self, reconciler: &Reconciler) -> Verdict {
         let cached = &self.run.cached;
         let result = match self.drive(|machine| Begin::start(machine, cached, is_member(&self.json))).await {
             Ok(Some(begun)) => {
@@ -112,20 +102,6 @@ impl<'a> Session<'a> {
         verdict.unwrap_or_else(|failure| Verdict::Retry(failure.to_string()))
     }
 
-    async fn older_form(&self, reconciler: &Reconciler) -> Verdict {
-        let verdict = reconciler.reconcile_in_older_form(self).await;
-        let end = self.run.reconcile.borrow().manual_end(&verdict);
-        let is_changing = || self.run.informers.state(&self.parent.key).is_some_and(|state| state.phase.is_changing());
-        match end {
-            ManualEnd::Waiting => Verdict::Done,
-            ManualEnd::Paused if is_changing() => {
-                let pause = self.drive(|machine| AskRollout::end(machine, RolloutEnding::Paused)).await;
-                pause.map_or_else(|failure| Verdict::Retry(failure.to_string()), |_| verdict)
-            }
-            ManualEnd::Paused | ManualEnd::AsReturned => verdict,
-        }
-    }
-
     pub(super) async fn apply(&self, child: Child) -> Result<(), Failure> {
         self.run.reconcile.borrow_mut().announce_call();
         let caches = &*self.run.informers;
@@ -135,11 +111,6 @@ impl<'a> Session<'a> {
             self.drive(|machine| ApplyChild::start(machine, caches, &self.parent, child, true)).await
         };
         result.map(drop)
-    }
-
-    pub(super) async fn may_roll_out(&self) -> Result<bool, Failure> {
-        self.run.reconcile.borrow_mut().announce_call();
-        self.drive(MayRollOut::start).await
     }
 
     pub(super) async fn drive<P: Procedure>(

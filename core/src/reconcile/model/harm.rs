@@ -143,7 +143,7 @@ impl World {
         let record = &mut self.harm.records[index];
         record.admitted_at = now;
         record.is_outside_limit |= record.unready_since.is_some_and(|it| it + REPAIR_SECONDS <= now + LAG_SECONDS);
-        if record.is_outside_limit || !self.setup.is_automatic || !self.release.flaw.is_some_and(Flaw::is_late) {
+        if record.is_outside_limit || !self.release.flaw.is_some_and(Flaw::is_late) {
             return;
         }
         let has_failed = |victim: &usize| {
@@ -164,8 +164,7 @@ impl World {
             was_healthy && self.release.flaw.is_some() && !tenant.spec.is_scaled_to_zero && tenant.flaw().is_none();
         if is_harmed && self.harm.victims.insert(index) && self.release.flaw == Some(Flaw::NeverReady) {
             let victims = Vec::from_iter(self.counted_victims());
-            // The older form lets every edit and every earlier holder through, so only `rollouts` has its numbers.
-            assert!(victims.len() <= self.limit() + 1 || !self.setup.is_automatic, "harm: it has broken {victims:?}");
+            assert!(victims.len() <= self.limit() + 1, "harm: it has broken {victims:?}");
         }
     }
 
@@ -187,7 +186,7 @@ impl World {
         let is_sound = record.works && self.tenants[index].pods.is_some_and(|pods| pods.flaw.is_none());
         if is_sound && is_undisturbed(record, now) && !is_marked && is_member(self.parent(index)) {
             let is_within_limit = self.setup.max_parents.is_none_or(|limit| restarting.len() < limit);
-            assert!(is_within_limit || !self.setup.is_automatic, "harm: {index} restarts beside {restarting:?}");
+            assert!(is_within_limit, "harm: {index} restarts beside {restarting:?}");
         }
         self.harm.records[index].restarted_at = (is_sound || restarting.contains(&index)).then_some(now);
     }

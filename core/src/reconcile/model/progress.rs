@@ -108,7 +108,7 @@ impl World {
             }
             let set = self.stateful_set(index);
             // A reconciler that skips or forgets a child decides itself what is withheld.
-            if !self.has_left_out_workload && self.setup.is_automatic && !tenant.is_restored {
+            if !self.has_left_out_workload && !tenant.is_restored {
                 let wanted = self.setup.app(index).stateful_set(self.release, tenant.spec, self.input(index));
                 assert!(
                     container(set)["args"] == container(&wanted)["args"],

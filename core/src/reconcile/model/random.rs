@@ -82,11 +82,9 @@ fn with_deletions(setup: Setup, seed: u64) -> Setup {
 
 /// Deploys a broken release, and then a rollback or a correction, with incidents all the time.
 fn upgrade(world: &mut World) {
-    let is_automatic = world.setup.is_automatic;
     let crash_loop = Flaw::CrashLoop(world.pick(&[3, 20, 55, 300]));
     let flaws = [Flaw::NeverReady, Flaw::NeverReady, Flaw::CrashesLate, crash_loop, Flaw::ForgetsWorkload];
-    // Only the automatic form retains a forgotten StatefulSet.
-    let flaw = world.pick(&flaws[..if is_automatic { 5 } else { 4 }]);
+    let flaw = world.pick(&flaws);
     let config = world.pick(&[1, 2]);
 
     world.suffer(3);
@@ -113,13 +111,11 @@ fn upgrade(world: &mut World) {
     let next = world.pick(&[previous, Release { revision: "v3", template: 3, config, flaw: None }]);
     let victims = world.victims_among(&finished);
     world.deploy(next);
-    if is_automatic && next.revision == previous.revision && world.one_in(2) {
+    if next.revision == previous.revision && world.one_in(2) {
         world.assert_rollback(&victims);
     }
     world.suffer(6);
-    if is_automatic {
-        world.assert_progress();
-    }
+    world.assert_progress();
     // Not always, because its reconciles would make up for a parent that was not woken.
     if world.one_in(2) {
         world.assert_nothing_is_written_at_rest();
@@ -133,13 +129,8 @@ fn upgrade(world: &mut World) {
 }
 
 #[test]
-fn harm_is_bounded_and_rollouts_finish_without_may_roll_out() {
+fn harm_is_bounded_and_rollouts_finish() {
     run_histories(8, |seed| upgrade(&mut World::new(seed, fleet(seed))));
-}
-
-#[test]
-fn harm_is_bounded_and_rollouts_finish_with_may_roll_out() {
-    run_histories(8, |seed| upgrade(&mut World::new(seed, Setup { is_automatic: false, ..fleet(seed) })));
 }
 
 #[test]
@@ -153,7 +144,7 @@ fn stuck_pods(seed: u64) -> Deletions {
     let setup = match seed % 4 {
         0 | 1 => with_features(setup, seed),
         2 => Setup { diagnoses: true, ..setup },
-        _ => Setup { is_automatic: false, ..setup },
+        _ => setup,
     };
     let mut world = World::new(seed, Setup { allows_known_faults: true, ..setup });
     upgrade(&mut world);

@@ -4,7 +4,7 @@
 //! it applies its Databases, and a NetworkPolicy and a shared label for each zone. With a script, it makes the calls
 //! of that instead.
 
-use super::app::{App, MANAGER, Release, Spec, Token, namespace, wanted_zones};
+use super::app::{App, Release, Spec, Token, namespace, wanted_zones};
 use super::caches::unix_time;
 use super::cleanups::Obstacle;
 use super::driver::Session;
@@ -13,12 +13,9 @@ use super::script::Call;
 use super::server::{Id, Kind};
 use super::world::Setup;
 use crate::controller::{End, Verdict};
-use crate::object::{Condition, Key};
-use crate::operator::Readiness;
+use crate::object::Key;
 use crate::operator::children::Child;
-use crate::operator::readiness::RECONCILE_FAILED;
-use crate::operator::status::StatusUpdate;
-use crate::reconcile::{Cached, Caches, Failure, Prune, SetStatus};
+use crate::reconcile::{Cached, Caches, Failure, Prune};
 use crate::time::Duration;
 use core::future::poll_fn;
 use core::pin::pin;
@@ -111,36 +108,6 @@ impl Reconciler {
             cx.run.witness.borrow_mut().completed = cx.parent.generation;
         }
         Ok(End::complete())
-    }
-
-    /// Calls `may_roll_out`, `prune_children` and `set_status` itself.
-    pub(super) async fn reconcile_in_older_form(&self, cx: &Session<'_>) -> Verdict {
-        let spec = Spec::of(&cx.json);
-        let readiness = async {
-            if spec.is_paused {
-                return Ok(Condition::new("Ready", None, "Paused", ""));
-            }
-            if self.mishap.is_some() {
-                return Err(Failure::Refused("it does not work".into()));
-            }
-            if cx.may_roll_out().await? {
-                self.apply_children(cx, spec).await?;
-                cx.drive(Prune::unwanted_children).await?;
-            }
-            let reconcile = cx.run.reconcile.borrow();
-            reconcile
-                .readiness(&*cx.run.informers, &cx.parent.key, &cx.parent.reference.uid, MANAGER)
-                .map(Condition::from)
-        };
-        let readiness = readiness.await;
-        let conditions = Vec::from([match &readiness {
-            Ok(ready) => ready.clone(),
-            Err(failure) => Readiness::failed(RECONCILE_FAILED, failure.to_string()).into(),
-        }]);
-        let fields = if self.setup.is_scripted { json!({"edits": spec.edits}) } else { json!({}) };
-        let update = StatusUpdate::new(&fields, conditions.clone(), cx.parent.generation, MANAGER).unwrap();
-        let written = cx.drive(|machine| SetStatus::start(machine, &cx.run.cached, update, conditions)).await;
-        readiness.and(written).map_or_else(|failure| Verdict::Retry(failure.to_string()), |_| Verdict::Done)
     }
 
     async fn make_calls(&self, cx: &Session<'_>, calls: &[Call]) -> Result<(), Failure> {

@@ -16,12 +16,8 @@ pub(super) fn broken(flaw: Flaw) -> Release {
 }
 
 /// Six parents with `max_parents(2)`.
-fn fleet(is_automatic: bool) -> World {
-    World::new(1, Setup { is_automatic, max_parents: Some(2), ..Setup::default() })
-}
-
-fn both_forms() -> [World; 2] {
-    [fleet(true), fleet(false)]
+fn fleet() -> World {
+    World::new(1, Setup { max_parents: Some(2), ..Setup::default() })
 }
 
 impl World {
@@ -85,7 +81,7 @@ fn heavy_late_crash_stops_the_default_limit_at_three_parents() {
 
 #[test]
 fn late_crash_takes_a_slot_again_and_is_corrected_first() {
-    let mut world = fleet(true);
+    let mut world = fleet();
     world.deploy(broken(Flaw::CrashesLate));
     assert_eq!(world.victims_after_an_hour(), 4);
     assert_eq!(world.count(RolloutPhase::Progressing), 4);
@@ -97,60 +93,56 @@ fn late_crash_takes_a_slot_again_and_is_corrected_first() {
 
 #[test]
 fn skipped_workload_is_not_upgraded() {
-    for mut world in both_forms() {
-        world.happen(Incident::ToggleFreeze, 0);
-        world.deploy(broken(Flaw::NeverReady));
-        world.assert_nothing_is_written_at_rest();
-        assert_eq!(world.count(RolloutPhase::Waiting), 6);
-        world.happen(Incident::Release, 5);
-        world.assert_nothing_is_written_at_rest();
-        world.happen(Incident::RemoveAnnotation, 5);
-        world.run_for(1);
-        world.happen(Incident::ToggleFreeze, 0);
-        assert_eq!(world.victims_after_an_hour(), 2);
-    }
+    let mut world = fleet();
+    world.happen(Incident::ToggleFreeze, 0);
+    world.deploy(broken(Flaw::NeverReady));
+    world.assert_nothing_is_written_at_rest();
+    assert_eq!(world.count(RolloutPhase::Waiting), 6);
+    world.happen(Incident::Release, 5);
+    world.assert_nothing_is_written_at_rest();
+    world.happen(Incident::RemoveAnnotation, 5);
+    world.run_for(1);
+    world.happen(Incident::ToggleFreeze, 0);
+    assert_eq!(world.victims_after_an_hour(), 2);
 }
 
 #[test]
 fn errors_of_the_new_process_make_no_parent_a_repair() {
-    for mut world in both_forms() {
-        world.deploy(broken(Flaw::NeverReady));
-        world.happen_to_all(Incident::Twice(Mishap::Fails));
-        assert_eq!(world.victims_after_an_hour(), 2);
-        assert_eq!(world.count(RolloutPhase::Progressing), 2);
-    }
+    let mut world = fleet();
+    world.deploy(broken(Flaw::NeverReady));
+    world.happen_to_all(Incident::Twice(Mishap::Fails));
+    assert_eq!(world.victims_after_an_hour(), 2);
+    assert_eq!(world.count(RolloutPhase::Progressing), 2);
 }
 
 #[test]
-fn edit_of_every_parent_needs_slots_unless_the_reconciler_calls_may_roll_out() {
-    for (mut world, victims) in both_forms().into_iter().zip([2, 6]) {
-        world.happen_to_all(Incident::Edit);
-        world.deploy(broken(Flaw::NeverReady));
-        assert_eq!(world.victims_after_an_hour(), victims);
-        assert!(world.ready_parents().is_empty());
-    }
+fn edit_of_every_parent_needs_slots() {
+    let mut world = fleet();
+    world.happen_to_all(Incident::Edit);
+    world.deploy(broken(Flaw::NeverReady));
+    assert_eq!(world.victims_after_an_hour(), 2);
+    assert!(world.ready_parents().is_empty());
 }
 
 #[test]
 fn forgotten_workload_stops_the_rollout() {
-    let mut world = fleet(true);
+    let mut world = fleet();
     world.deploy(broken(Flaw::ForgetsWorkload));
     assert_eq!(world.victims_after_an_hour(), 2);
 }
 
 #[test]
 fn drained_parents_do_not_time_out_while_ready_ones_wait() {
-    for mut world in both_forms() {
-        world.happen_to_all(Incident::Drain);
-        world.deploy(broken(Flaw::NeverReady));
-        assert_eq!(world.victims_after_an_hour(), 2);
-        assert_eq!(world.count(RolloutPhase::Repairing), 2);
-    }
+    let mut world = fleet();
+    world.happen_to_all(Incident::Drain);
+    world.deploy(broken(Flaw::NeverReady));
+    assert_eq!(world.victims_after_an_hour(), 2);
+    assert_eq!(world.count(RolloutPhase::Repairing), 2);
 }
 
 #[test]
 fn relapses_do_not_admit_parents_to_the_next_release() {
-    let mut world = fleet(true);
+    let mut world = fleet();
     world.happen(Incident::TogglePause, 0);
     world.deploy(NEXT);
     world.run_for(HOUR);
@@ -163,97 +155,91 @@ fn relapses_do_not_admit_parents_to_the_next_release() {
 
 #[test]
 fn release_that_fixes_a_broken_fleet_gets_through() {
-    for mut world in both_forms() {
-        world.deploy(broken(Flaw::NeverReady));
-        world.happen_to_all(Incident::Replace);
-        world.run_for(HOUR);
-        assert!(world.ready_parents().is_empty());
-        world.deploy(NEXT);
-        world.assert_finishes();
-    }
+    let mut world = fleet();
+    world.deploy(broken(Flaw::NeverReady));
+    world.happen_to_all(Incident::Replace);
+    world.run_for(HOUR);
+    assert!(world.ready_parents().is_empty());
+    world.deploy(NEXT);
+    world.assert_finishes();
 }
 
 #[test]
 fn repairs_time_out_if_no_ready_parent_waits() {
-    for mut world in both_forms() {
-        world.happen_to_all(Incident::WrongEdit(Flaw::NeverReady));
-        world.run_for(1);
-        world.deploy(NEXT);
-        for repairs in [2, 4, 6] {
-            world.run_for(500);
-            assert_eq!(world.count(RolloutPhase::Repairing), repairs);
-            world.run_for(100);
-        }
+    let mut world = fleet();
+    world.happen_to_all(Incident::WrongEdit(Flaw::NeverReady));
+    world.run_for(1);
+    world.deploy(NEXT);
+    for repairs in [2, 4, 6] {
+        world.run_for(500);
+        assert_eq!(world.count(RolloutPhase::Repairing), repairs);
+        world.run_for(100);
     }
 }
 
 #[test]
 fn parents_that_stay_broken_or_are_held_do_not_stop_a_good_release() {
-    for mut world in both_forms() {
-        for index in 0..3 {
-            world.happen(Incident::WrongEdit(Flaw::NeverReady), index);
-        }
-        world.run_for(1);
-        world.deploy(NEXT);
-        world.run_for(1);
-        let waiting = (3..6).find(|index| world.state(*index).unwrap().phase == RolloutPhase::Waiting).unwrap();
-        world.happen(Incident::Hold, waiting);
-        world.run_for(HOUR);
-        assert_eq!(
-            [RolloutPhase::Complete, RolloutPhase::Repairing, RolloutPhase::Held].map(|phase| world.count(phase)),
-            [2, 3, 1]
-        );
+    let mut world = fleet();
+    for index in 0..3 {
+        world.happen(Incident::WrongEdit(Flaw::NeverReady), index);
     }
+    world.run_for(1);
+    world.deploy(NEXT);
+    world.run_for(1);
+    let waiting = (3..6).find(|index| world.state(*index).unwrap().phase == RolloutPhase::Waiting).unwrap();
+    world.happen(Incident::Hold, waiting);
+    world.run_for(HOUR);
+    assert_eq!(
+        [RolloutPhase::Complete, RolloutPhase::Repairing, RolloutPhase::Held].map(|phase| world.count(phase)),
+        [2, 3, 1]
+    );
 }
 
 #[test]
 fn restore_without_workloads_starts_every_parent_at_once() {
     for has_status in [false, true] {
-        for mut world in both_forms() {
-            world.happen_to_all(Incident::Restore { has_status, has_workload: false });
-            world.restart(GOOD);
-            world.run_for(179);
-            assert!(world.ready_parents().is_empty());
-            world.run_for(1);
-            assert!((0..6).all(|index| world.is_finished(index)));
-        }
+        let mut world = fleet();
+        world.happen_to_all(Incident::Restore { has_status, has_workload: false });
+        world.restart(GOOD);
+        world.run_for(179);
+        assert!(world.ready_parents().is_empty());
+        world.run_for(1);
+        assert!((0..6).all(|index| world.is_finished(index)));
     }
 }
 
 #[test]
 fn paused_parent_frees_its_slot_once_its_children_are_ready() {
-    for mut world in both_forms() {
-        world.deploy(NEXT);
-        world.run_for(1);
-        for index in 0..6 {
-            if world.state(index).unwrap().phase == RolloutPhase::Progressing {
-                world.happen(Incident::TogglePause, index);
-            }
+    let mut world = fleet();
+    world.deploy(NEXT);
+    world.run_for(1);
+    for index in 0..6 {
+        if world.state(index).unwrap().phase == RolloutPhase::Progressing {
+            world.happen(Incident::TogglePause, index);
         }
-        world.run_for(100);
-        assert_eq!(world.count(RolloutPhase::Waiting), 4);
-        world.run_for(HOUR);
-        assert_eq!([RolloutPhase::Complete, RolloutPhase::Waiting].map(|phase| world.count(phase)), [4, 2]);
     }
+    world.run_for(100);
+    assert_eq!(world.count(RolloutPhase::Waiting), 4);
+    world.run_for(HOUR);
+    assert_eq!([RolloutPhase::Complete, RolloutPhase::Waiting].map(|phase| world.count(phase)), [4, 2]);
 }
 
 #[test]
 fn waiting_parent_that_loses_a_later_child_is_not_ready() {
-    for mut world in both_forms() {
-        world.deploy(broken(Flaw::NeverReady));
-        world.run_for(1);
-        world.happen_to_all(Incident::DeleteChild(Kind::Service));
-        // A process that has seen the Services would create them again.
-        world.happen(Incident::Failover, 0);
-        assert_eq!(world.victims_after_an_hour(), 2);
-        assert!(world.ready_parents().is_empty());
-    }
+    let mut world = fleet();
+    world.deploy(broken(Flaw::NeverReady));
+    world.run_for(1);
+    world.happen_to_all(Incident::DeleteChild(Kind::Service));
+    // A process that has seen the Services would create them again.
+    world.happen(Incident::Failover, 0);
+    assert_eq!(world.victims_after_an_hour(), 2);
+    assert!(world.ready_parents().is_empty());
 }
 
 #[test]
 fn scaling_broken_parents_to_zero_frees_no_slot_but_the_spare_one() {
     for (is_edited, victims) in [(false, 3), (true, 2)] {
-        let mut world = fleet(true);
+        let mut world = fleet();
         if is_edited {
             world.happen_to_all(Incident::Edit);
         }
@@ -268,19 +254,18 @@ fn scaling_broken_parents_to_zero_frees_no_slot_but_the_spare_one() {
 
 #[test]
 fn canary_is_the_only_victim() {
-    for mut world in both_forms() {
-        world.happen(Incident::MarkCanary, 4);
-        world.deploy(broken(Flaw::NeverReady));
-        world.run_for(HOUR);
-        world.happen(Incident::Failover, 0);
-        world.run_for(HOUR);
-        assert_eq!(world.harm.victims, [4].into());
-    }
+    let mut world = fleet();
+    world.happen(Incident::MarkCanary, 4);
+    world.deploy(broken(Flaw::NeverReady));
+    world.run_for(HOUR);
+    world.happen(Incident::Failover, 0);
+    world.run_for(HOUR);
+    assert_eq!(world.harm.victims, [4].into());
 }
 
 #[test]
 fn old_replica_that_leads_for_a_moment_restarts_no_further_parent() {
-    let mut world = fleet(true);
+    let mut world = fleet();
     world.deploy(NEXT);
     world.run_for(START_SECONDS + 60);
     for release in [GOOD, NEXT] {
@@ -293,7 +278,7 @@ fn old_replica_that_leads_for_a_moment_restarts_no_further_parent() {
 
 #[test]
 fn release_that_leads_again_is_no_rollback_for_the_parents_that_never_had_it() {
-    let mut world = fleet(true);
+    let mut world = fleet();
     // The new leader reaches these last, so they still look as if they were going back.
     for index in [4, 5] {
         world.happen(Incident::MarkCanary, index);

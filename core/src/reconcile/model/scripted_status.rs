@@ -2,7 +2,7 @@
 
 use super::incidents::Incident;
 use super::reconciler::Mishap;
-use super::script::{ALWAYS, dropped_version, forbidden, scripted};
+use super::script::{ALWAYS, forbidden, scripted};
 use super::server::DROPPED_VERSION;
 use super::world::{Setup, World, ready};
 use crate::operator::json::{items, text};
@@ -43,17 +43,10 @@ fn owner_of_ready(manager: &str, member: &str) -> Value {
 
 #[test]
 fn status_migrates_our_entries_and_those_of_a_dropped_version_if_it_may() {
-    for (ours, may_patch, expected) in [
-        (OLDER, true, [CURRENT, CURRENT, OLDER]),
-        (CURRENT, true, [CURRENT, CURRENT, OLDER]),
-        (OLDER, false, [OLDER, DROPPED_VERSION, OLDER]),
-    ] {
-        // Only the older form applies its status.
-        let mut world = World::new(0, Setup { is_automatic: false, has_rollout: true, ..scripted() });
-        let entries = [("operator-status", ours), ("kubectl", DROPPED_VERSION), ("helm", OLDER)];
+    for (may_patch, expected) in [(true, [CURRENT, CURRENT, OLDER]), (false, [OLDER, DROPPED_VERSION, OLDER])] {
+        let mut world = World::new(0, scripted());
+        let entries = [("operator-status", OLDER), ("kubectl", DROPPED_VERSION), ("helm", OLDER)];
         world.set_managers(entries.map(|(name, version)| json!({"manager": name, "apiVersion": version})).into());
-        // With a current entry of ours, only a failed apply starts the migration.
-        world.reject("/status apply", usize::from(ours == CURRENT), dropped_version());
         world.reject("dry run", if may_patch { 0 } else { ALWAYS }, forbidden());
         world.happen(Incident::Edit, 0);
         world.run_for(1);

@@ -111,7 +111,6 @@ pub(super) fn notice(notice: &Notice) -> String {
             format!("NOTICE changed {field}{}", if *may_be_clock { ", perhaps a clock" } else { "" })
         }
         Notice::StatusRewritten { rival } => format!("NOTICE status rewritten against {}", json!(rival)),
-        Notice::StatusApplyRejected(error) => format!("NOTICE cannot own the status {}", json!(error)),
         Notice::Unsaved(fields) => format!("NOTICE not stored {}", sorted(fields)),
         Notice::Mistake(warning) => format!("NOTICE warning {}", json!(warning)),
         Notice::Limited(limitation, message) => format!("NOTICE once for {} {}", subject(*limitation), json!(message)),

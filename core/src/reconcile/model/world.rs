@@ -36,8 +36,6 @@ pub(super) struct Setup {
     pub(super) parents: usize,
     /// What each parent asks for at first.
     pub(super) spec: Spec,
-    /// The library concludes each reconcile. Otherwise the controller has the older form.
-    pub(super) is_automatic: bool,
     pub(super) habit: Habit,
     pub(super) is_cluster_scoped: bool,
     pub(super) has_finalizer: bool,
@@ -76,7 +74,6 @@ impl Default for Setup {
         Setup {
             parents: 6,
             spec: Spec::default(),
-            is_automatic: true,
             skips_timer_reconciles: true,
             habit: Habit::ReturnsError,
             is_cluster_scoped: false,

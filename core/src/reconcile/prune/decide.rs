@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! ReadingSkipped ─► Reading, each undecided one ─► AwaitingSlot ─► GuardingClaims ─► FindingVolumes ─► ListingPods
-//!                                                      └─► done, in the older form or if the parent is being deleted
+//!                                                      └─► done, if the parent is being deleted
 //! ```
 //!
 //! After `Reading`, a decision can only change to `Keep`. The whole pruning fails, before any child is written, if
@@ -58,7 +58,7 @@ impl Decide {
                 }
                 Decide::AwaitingSlot(rollout) => {
                     ready!(rollout.advance(machine))?;
-                    if !retains_children(machine) {
+                    if machine.parent.is_terminating {
                         return Poll::Ready(Ok(()));
                     }
                     Decide::GuardingClaims(guard_prunable_sets(machine, candidates))
@@ -137,7 +137,7 @@ fn read_next(machine: &mut Machine<'_>, candidates: &mut Candidates, first: usiz
         }
     }
 
-    if retains_children(machine) {
+    if !machine.parent.is_terminating {
         keep_inputs_of_idle_workloads(machine, candidates)?;
     }
 
@@ -145,11 +145,6 @@ fn read_next(machine: &mut Machine<'_>, candidates: &mut Candidates, first: usiz
     let needs_slot = candidates.iter().any(PruneCandidate::is_deletion) && !machine.run.is_deselected();
     let rollout = if needs_slot { AskRollout::require_slot(machine, RolloutEvent::Prune)? } else { None };
     Ok(Decide::AwaitingSlot(rollout))
-}
-
-/// True if pruning keeps data, and configuration that is in use.
-fn retains_children(machine: &Machine<'_>) -> bool {
-    machine.rules.form.is_reconciler() && !machine.parent.is_terminating
 }
 
 /// Takes the response to a read of `candidate`, and decides from it. A child with another uid counts as gone.

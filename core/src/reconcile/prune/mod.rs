@@ -110,8 +110,8 @@ enum State {
 }
 
 impl Prune {
-    /// Starts the pruning of a complete reconcile, or a call of `prune_children`.
-    pub fn unwanted_children(machine: &mut Machine<'_>) -> Result<Option<Self>, Failure> {
+    /// Starts the pruning of a complete reconcile.
+    pub(super) fn unwanted_children(machine: &mut Machine<'_>) -> Result<Option<Self>, Failure> {
         // A parent that waits has not applied the children after `may_roll_out`.
         if machine.parent.is_terminating || machine.run.awaits_rollout() {
             return Ok(None);
@@ -122,7 +122,10 @@ impl Prune {
     /// Starts a call of `delete_children`.
     pub fn all_children(machine: &mut Machine<'_>) -> Result<Self, Failure> {
         if !machine.is_parent_leaving() {
-            return Err(Failure::Refused(format!("{} is not being deleted; use prune_children", machine.parent.key)));
+            return Err(Failure::Refused(format!(
+                "{} is not being deleted; End::complete prunes its children",
+                machine.parent.key
+            )));
         }
         machine.run.children.forget_stated();
         Prune::start(machine, Scope::AllChildren)

@@ -15,7 +15,7 @@ macro_rules! __context_ext {
             use super::{Client, EventRecorder};
             use $crate::__private;
             use $crate::client::api::adapter::imports::Serialize;
-            use $crate::adapters::exports::{AppliedChild, Child, Condition, Context, Error, Key, Obj, Object};
+            use $crate::adapters::exports::{AppliedChild, Child, Context, Error, Key, Obj, Object};
             use $crate::adapters::exports::objects::IntoChild;
             use $crate::adapters::exports::requests::Operation;
 
@@ -62,8 +62,8 @@ macro_rules! __context_ext {
             /// }
             /// ```
             ///
-            /// [`Context::report`] writes the status. `prune_children` and `set_status` are mainly for the
-            /// [older forms](crate::manual::older_forms) of a controller.
+            /// [`Context::report`] writes the status. The calls about children, the rollout and the status need a
+            /// [`Reconciler`](crate::Reconciler), and fail in a controller that reconciles by key.
             pub trait ContextExt<T>: Sealed {
                 /// Makes a child of `parent` exist as given, with an owner reference. It sends nothing if the child is up to date.
                 ///
@@ -167,7 +167,7 @@ macro_rules! __context_ext {
                 ///
                 /// It is true for a parent that is new, or has completed the revision of
                 /// [`Controller::rollout`](crate::Controller::rollout). Any other takes one of a limited number of slots, until all of
-                /// its children are ready. With `Controller::start`, an edited parent does not wait.
+                /// its children are ready.
                 ///
                 /// # Errors
                 ///
@@ -185,82 +185,40 @@ macro_rules! __context_ext {
                 #[must_use]
                 fn with_client(self, client: Client) -> Self;
 
-                /// For the older forms: deletes this controller's children of `parent` that this reconcile has not applied. A
-                /// [`Reconciler`](crate::Reconciler) returns `End::complete` instead. Otherwise, call it after the last
-                /// [`apply_child`](Self::apply_child), also if there was none. It does nothing while `parent` is being deleted
-                /// or waits for a rollout. If all children are ready, it also completes the parent's rollout.
+                /// Writes what was [reported](Context::report) so far, without waiting for the end of the reconcile. Returns
+                /// true if the status has changed.
                 ///
-                /// Each delete has uid and version preconditions, and background propagation. It fails without deleting if an
-                /// optional kind of children came or went during the reconcile.
+                /// Call it before a step that must not be repeated after a crash, or after one whose result must not be
+                /// lost. `Ready` and `observedGeneration` wait for the end.
                 ///
-                /// # Errors
+                /// It returns false without writing while the repair of a field that
+                /// [another controller also states](Context::report#two-writers-of-one-field) is delayed.
                 ///
-                /// If a request fails. Also, without deleting anything, if an `apply_child` of this reconcile has not succeeded,
-                /// and with [`Error::TryAgain`] if the server has a newer spec, labels or annotations than `parent`.
-                fn prune_children(&self, parent: &Obj<T>) -> $crate::__context_ext!(@returns () $(, $await)?);
-
-                /// Writes this controller's status fields and conditions, with the generation of `parent` as `observedGeneration`.
-                /// Returns true if the status changed; an unchanged one is not written.
+                /// ```
+                #[doc = $crate::doc_use!(@prelude)]
+                /// # type Database = DynamicObject;
+                /// # fn migrate() {}
                 ///
-                /// A [`Reconciler`](crate::Reconciler) usually calls [`Context::report`] instead.
+                /// #[derive(Default, serde::Deserialize, serde::Serialize)]
+                /// struct Fields {
+                ///     migrating: bool,
+                /// }
                 ///
-                /// `fields` is a struct or a JSON object. Fields that an earlier call wrote and this one omits are removed, as
-                /// are null ones. Pass `()` to write only conditions. Conditions of other types stay as they are;
-                /// [`Condition::absent`] removes one.
-                ///
-                /// In a [`Reconciler`](crate::Reconciler), it writes its arguments and what was [reported](Context::report) at once,
-                /// and nothing else: omitted and null fields stay, and `Ready` and `observedGeneration` wait for the end.
-                ///
-                /// # Fields and conditions
-                ///
-                /// A condition's `lastTransitionTime` changes only with its status. A list or an atomic map counts as one field,
-                /// and a field that this controller has never stated stays. State fields as the server stores them: if the CRD
-                /// defaults or prunes a part, each reconcile of a changed object sends a patch without effect.
-                ///
-                /// Two controllers that state one field, list or condition type differently overwrite each other. After five
-                /// repairs in a row, each logs `keeps rewriting its status` with the other's field manager and the field, and waits
-                /// before the next: 0.5 s, doubling up to 30 s. Meanwhile `set_status` returns false. A call that states any new
-                /// value is never delayed. To give each controller its own entry, use a map or separate condition types.
-                ///
-                /// # Requests
-                ///
-                /// The parent's type should include `status` and keep `managedFields`.
-                ///
-                /// A change costs a merge patch with a version precondition, as the field manager `NAME-status`. Conflicts are
-                /// retried. A read comes first, unless the reconcile has just written the parent, or the watch has delivered the
-                /// last status write and the cached type keeps its whole status and `managedFields`.
-                ///
-                /// The controller knows from `managedFields` which fields it has stated. If someone else wrote a field first, an
-                /// apply of its stored value records it there. A restart or an upgrade alone sends nothing, so for a status that
-                /// this controller has written before, that apply waits for the next change. This leaves two gaps:
-                ///
-                /// - A field that is not recorded yet, and is dropped while the controller is down, stays.
-                /// - If the parent has no `managedFields` on the server and its spec changed while the controller was down, all
-                ///   keys of the maps that you state count as yours.
-                ///
-                /// # A new API version of the parent
-                ///
-                /// Each entry of `managedFields` names an API version. Once a CRD drops a version that an entry names, every
-                /// server-side apply of that object fails with 500, including those of your users. So when the controller uses
-                /// another version than its entries `NAME` and `NAME-status` do, `set_status` moves them to its version, even if
-                /// the status is unchanged. That costs each parent a read and a patch, once, and a dry run for each other version
-                /// that other managers' entries name. Their entries move too if the CRD has dropped that version, also when they
-                /// block the apply that records your fields.
-                ///
-                /// - It needs `patch` on the parent. Without that, the reconcile goes on, and the controller logs one warning.
-                /// - If the cached type drops `managedFields`, the entries move with the next change of the status.
-                /// - A controller that never calls `set_status` does not move its entries.
+                #[doc = concat!($crate::doc_use!(@async $($await)?), "fn reconcile(db: Obj<Database>, cx: Context<Database>) -> Result<End, ReconcileError> {")]
+                ///     cx.report(&db, |status: &mut Fields| status.migrating = true)?;
+                #[doc = concat!("    cx.save_status(&db)", $crate::doc_use!(@await $($await)?), "?; // users see it, also if the process crashes")]
+                ///     migrate();
+                ///     cx.report(&db, |status: &mut Fields| status.migrating = false)?;
+                ///     Ok(End::complete())
+                /// }
+                /// ```
                 ///
                 /// # Errors
                 ///
-                /// If a request fails, the resource has no status subresource, or `fields` contains conditions.
-                #[doc(alias = "SetStatusCondition")]
-                fn set_status(
-                    &self,
-                    parent: &Obj<T>,
-                    fields: impl Serialize,
-                    conditions: impl IntoIterator<Item = Condition>,
-                ) -> $crate::__context_ext!(@returns bool $(, $await)?)
+                /// If a request fails, the resource has no status subresource, or the controller was not started with
+                /// [`Controller::reconcile`](crate::Controller::reconcile).
+                #[doc(alias = "set_status")]
+                fn save_status(&self, parent: &Obj<T>) -> $crate::__context_ext!(@returns bool $(, $await)?)
                 where
                     T: Serialize;
             }
@@ -301,26 +259,16 @@ macro_rules! __context_ext {
                     $crate::__context_ext!(@run call $(, $await)?)
                 }
 
-                fn prune_children(&self, parent: &Obj<T>) -> $crate::__context_ext!(@returns () $(, $await)?) {
-                    let call = __private::prune_children(self, parent, sender(self));
-                    $crate::__context_ext!(@run call $(, $await)?)
-                }
-
                 fn delete_children(&self, parent: &Obj<T>) -> $crate::__context_ext!(@returns () $(, $await)?) {
                     let call = __private::delete_children(self, parent, sender(self));
                     $crate::__context_ext!(@run call $(, $await)?)
                 }
 
-                fn set_status(
-                    &self,
-                    parent: &Obj<T>,
-                    fields: impl Serialize,
-                    conditions: impl IntoIterator<Item = Condition>,
-                ) -> $crate::__context_ext!(@returns bool $(, $await)?)
+                fn save_status(&self, parent: &Obj<T>) -> $crate::__context_ext!(@returns bool $(, $await)?)
                 where
                     T: Serialize,
                 {
-                    let call = __private::set_status(self, parent, fields, Vec::from_iter(conditions), sender(self));
+                    let call = __private::save_status(self, parent, sender(self));
                     $crate::__context_ext!(@run call $(, $await)?)
                 }
             }

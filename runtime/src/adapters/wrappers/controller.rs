@@ -13,7 +13,6 @@ macro_rules! controller_methods {
             use crate::triggers::{SourceHandle, mapped};
             use crate::{Informer, Key, Notification, Obj, Object};
             use crate::monitoring::{Counts, Overdue};
-            use crate::queues::Limiter;
             use crate::triggers::{Mapper, Predicate};
             use std::time::Duration;
             use $crate::operators::controller::ControllerBuilder;
@@ -33,8 +32,8 @@ macro_rules! controller_methods {
 
                 /// Declares a kind of children for [`apply_child`](crate::ContextExt::apply_child) and for pruning.
                 ///
-                /// It includes [`owns`](Self::owns), and [`read_own_writes`](Self::read_own_writes) with a default of 5 s. It watches
-                /// the [controller's namespaces](Self::related), and caches the JSON of only those objects that can be children.
+                /// It includes [`owns`](Self::owns). It watches the [controller's namespaces](Self::related), and caches the JSON of
+                /// only those objects that can be children. The controller has to end with [`reconcile`](Self::reconcile).
                 ///
                 /// See the example on [`Controller`].
                 ///
@@ -95,9 +94,9 @@ macro_rules! controller_methods {
 
                 /// Limits how many parents change at once when the operator's revision changes.
                 ///
-                /// With [`reconcile`](Self::reconcile), a call that would change a child fails while the parent has to wait, and
-                /// that is no error. With [`start`](Self::start), call [`may_roll_out`](crate::ContextExt::may_roll_out) before the
-                /// disruptive children. The parent's type and CRD must have `status.conditions`, where its progress is kept.
+                /// A call that would change a child fails while the parent has to wait, and that is no error. The controller has to
+                /// end with [`reconcile`](Self::reconcile). The parent's type and CRD must have `status.conditions`, where its
+                /// progress is kept.
                 ///
                 /// The conditions need `type`, `status`, `reason`, `message`, `observedGeneration` and `lastTransitionTime`. A
                 /// parent's slot is written there before any child, so the limit holds with concurrent workers, lagging caches,
@@ -152,7 +151,7 @@ macro_rules! controller_methods {
                 where
                     T: $crate::client::api::adapter::imports::Serialize,
                 {
-                    self.builder = $crate::__private::connecting(self.builder.rollout(rollout), crate::client::sender);
+                    self.builder = self.builder.rollout(rollout);
                     self
                 }
 
@@ -371,7 +370,7 @@ macro_rules! controller_methods {
                 }
 
                 /// Sets how many reconciles can run at once, each for a different key. `usize::MAX` means no limit, and zero
-                /// counts as 1 and logs a warning. The default of the older forms is 4.
+                /// counts as 1 and logs a warning. The default of [`start`](Self::start) is 4.
                 ///
                 /// The default of [`reconcile`](Self::reconcile) is 8, not counting up to 504 that have taken over half a second.
                 /// But no reconcile starts while 16 wait for their own API server, and none from the backlog while 12 of the
@@ -417,7 +416,7 @@ macro_rules! controller_methods {
                 /// therefore waits at least 1 s, then 4 s and then 16 s, whatever the rate limiter says. Another client's change
                 /// still runs the key at once, and so does the own write of a reconcile that has succeeded.
                 ///
-                /// An own write is recognised by its `resourceVersion` precondition, which `set_status` and updates have. A patch
+                /// An own write is recognised by its `resourceVersion` precondition, which updates and the library's status writes have. A patch
                 /// without one is recognised only if it differs from the patches of the failed attempt before it. After `give_up`,
                 /// such a patch still runs the key, 16 s later.
                 #[must_use]
@@ -431,8 +430,8 @@ macro_rules! controller_methods {
                 ///
                 /// It covers writes through [`cx.client()`](crate::ContextExt::client), and through any other client of the same
                 /// server URL on the reconciler's own thread or task. A cache that lacks a write after `timeout` is brought up to
-                /// date with a consistent read, and the key waits for that. Zero turns the feature off, unless the
-                /// controller manages children.
+                /// date with a consistent read, and the key waits for that. The default is 5 s. Zero turns the feature off,
+                /// unless the controller manages children.
                 ///
                 /// The caches are the controller's sources and its factory's other informers. Usually the response names the new
                 /// version, and the key is released when that version's event arrives. Some writes cannot be recognised that way:
@@ -467,16 +466,6 @@ macro_rules! controller_methods {
                 #[must_use]
                 pub fn reconcile_undecodable(mut self) -> Self {
                     self.builder = self.builder.reconcile_undecodable();
-                    self
-                }
-
-                /// Keeps [`set_status`](crate::ContextExt::set_status) from writing `status.observedGeneration`.
-                ///
-                /// That field says that a spec was acted on, so only the main controller of a resource should write it. This
-                /// controller's conditions still get their own `observedGeneration`.
-                #[must_use]
-                pub fn without_observed_generation(mut self) -> Self {
-                    self.builder = self.builder.without_observed_generation();
                     self
                 }
             }
@@ -530,14 +519,6 @@ macro_rules! controller_methods {
                     map: impl Fn(&Obj<U>) -> K + Send + Sync + 'static,
                 ) -> Self {
                     self.watches_when(informer, predicate, mapped(map))
-                }
-
-                /// Like [`rate_limiter`](Self::rate_limiter), for the core's limiter type.
-                #[must_use]
-                #[deprecated(note = "use `rate_limiter(limiter.into())`")]
-                pub fn limiter(mut self, limiter: Limiter) -> Self {
-                    self.builder = self.builder.limiter(limiter);
-                    self
                 }
             }
 
@@ -725,7 +706,7 @@ macro_rules! async_controller {
 
         /// # Timeouts
         impl<T: Object> Controller<T> {
-            /// Limits how long a reconcile can take. Zero means no limit. The default is 5 minutes, and zero in the older forms.
+            /// Limits how long a reconcile can take. Zero means no limit. The default is 5 minutes, and zero with [`start`](Self::start).
             ///
             /// At the deadline the future is dropped and the key is retried with backoff, so the reconciler must be safe to
             /// cancel at any `await`. Tasks that it spawned keep running unless dropping their handles cancels them.
@@ -740,13 +721,13 @@ macro_rules! async_controller {
             }
         }
 
-        /// # Older forms
+        /// # Reconciling by key
         ///
-        /// These start a reconciler that receives a key, and prunes and writes its status by itself. For new code, use
-        /// [`reconcile`](Self::reconcile), unless the reconciler must run for keys that have no object. See
-        /// [Controllers](crate::manual::controllers#a-reconciler-that-takes-a-key).
+        /// These start a reconciler that receives a key, also when its object is gone, and makes all writes through
+        /// [`cx.client()`](crate::ContextExt::client). For children, a status or a rollout, use [`reconcile`](Self::reconcile). See
+        /// [Controllers](crate::manual::controllers).
         impl<T: Object> Controller<T> {
-            /// Starts a reconciler of the older form, which receives a key. For new code, use [`reconcile`](Self::reconcile).
+            /// Starts a reconciler that receives a key.
             ///
             /// The workers are queued until the factory starts. Stopping the factory stops the controller.
             ///
@@ -767,6 +748,11 @@ macro_rules! async_controller {
             ///
             /// To test such a reconciler alone, call it with a context from [`Context::new`]. To test its triggers without a server, use
             /// [`Factory::fed`](crate::Factory::fed).
+            ///
+            /// # Panics
+            ///
+            /// If the controller has a declaration that needs [`reconcile`](Self::reconcile): `manages`, `manages_kind`,
+            /// `ready_when`, `rollout` or `only`.
             pub fn start<F, Fut>(self, reconcile: F) -> RunningController
             where
                 F: Fn(Key, Context<T>) -> Fut + Send + Sync + 'static,
@@ -803,26 +789,6 @@ macro_rules! async_controller {
                 Fut: Future<Output = Result<Outcome, ReconcileError>> + Send + 'static,
             {
                 self.start(reconcile).workers.run().await;
-            }
-
-            /// Like [`start`](Self::start), for a reconciler that takes the cached object. It is not called for an object that is
-            /// gone or being deleted, whose children Kubernetes deletes.
-            ///
-            /// A finalizer needs `start`. `Api::reconcile_finalizer` and `add_finalizer` say so if they are called here.
-            #[deprecated(note = "use `reconcile`, which also prunes, writes the status and can have a finalizer")]
-            pub fn start_with_object<F, Fut>(mut self, reconcile: F) -> RunningController
-            where
-                F: Fn(crate::Obj<T>, Context<T>) -> Fut + Send + Sync + 'static,
-                Fut: Future<Output = Result<Outcome, ReconcileError>> + Send + 'static,
-            {
-                self.builder = self.builder.skips_deletions();
-                self.start(move |key, cx| {
-                    let call = $crate::__private::live_object(&cx, &key).map(|object| reconcile(object, cx));
-                    async move {
-                        let Some(call) = call else { return Ok(Outcome::done()) };
-                        call.await
-                    }
-                })
             }
         }
 

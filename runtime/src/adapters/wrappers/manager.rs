@@ -50,7 +50,7 @@ macro_rules! manager {
 
         /// Runs an operator's informers, leader election, controllers and [tasks](Self::add_task) until SIGTERM.
         ///
-        /// An [`Operator`](crate::Operator) creates and runs one for you. Building it by hand, as below, is the older form.
+        /// An [`Operator`](crate::Operator) creates and runs one for you. To [build it by hand](crate::manual::operator):
         ///
         /// A controller belongs to the manager if the informer passed to `Controller::new` comes from
         /// [`factory`](Self::factory). It reconciles only during [`run`](Self::run), and only on the leader.

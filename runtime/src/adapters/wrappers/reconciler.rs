@@ -33,9 +33,8 @@ macro_rules! __reconciler {
                 ///
                 /// Call it after the declarations, as in the example on [`Controller`].
                 ///
-                /// It also changes three defaults: [`read_own_writes`](Self::read_own_writes) is 5 s,
-                /// [`reconcile_deadline`](Self::reconcile_deadline) is 5 minutes, and without [`workers`](Self::workers), the
-                /// number of reconciles depends on what they wait for.
+                /// It also changes two defaults: [`reconcile_deadline`](Self::reconcile_deadline) is 5 minutes, and without
+                /// [`workers`](Self::workers), the number of reconciles depends on what they wait for.
                 #[doc(alias = "Complete")]
                 pub fn reconcile<$($Fut: Future<Output = Result<End, ReconcileError>> + Send + 'static)?>(
                     self,
@@ -130,8 +129,8 @@ macro_rules! __reconciler {
             /// - The [default of the CRD](crate::Operator::crd) is no status. Neither is one that lacks a required field, and has nothing
             ///   for the type but `Ready`, `observedGeneration` and empty values. A rollout's condition makes it one, so test a field instead.
             /// - A value that does not fit, such as an enum variant of a newer release, stops that parent, and `Ready` names the
-            ///   field. An `#[serde(other)]` variant accepts it. During a deletion, and with [`lenient_status`](Self::lenient_status),
-            ///   it counts as missing. A cleanup then gets the warning Event `StatusValueIgnored`.
+            ///   field. An `#[serde(other)]` variant accepts it. During a deletion it counts as missing, and the cleanup gets
+            ///   the warning Event `StatusValueIgnored`.
             /// - A missing required field is empty, zero, or the first variant of its enum. If its type accepts no such value, and other
             ///   fields of yours are stored, the parent is not reconciled, and `Ready` names the field. An `Option` avoids that.
             ///
@@ -142,7 +141,7 @@ macro_rules! __reconciler {
             /// later reconciles still see that value until the spec is edited. If it refuses every write, the parent gets the
             /// warning Event `StatusNotWritten`.
             ///
-            /// [`set_status`](crate::ContextExt::set_status) describes the requests, and what happens with two writers of one field
+            /// [`Context::report`] describes the requests, and what happens with two writers of one field
             /// or a new API version of the parent.
             ///
             /// # Limits of the status
@@ -280,17 +279,6 @@ macro_rules! __reconciler {
                     self
                 }
 
-                /// Reads a stored status value that does not fit its type as missing: as `None`, the default, or the first variant
-                /// of an enum. By default, such a parent is not reconciled.
-                ///
-                /// After a rollback, the reconciler may then **repeat a step that the status has recorded**, so prefer an
-                /// `#[serde(other)]` variant. The value stays stored until the reconciler changes that field, or the item of a list
-                /// that contains it. The option applies to all users of the parents' informer, and not to calls of the client.
-                pub fn lenient_status(mut self) -> Self {
-                    self.policy.misfits = __private::Misfits::Ignore;
-                    self
-                }
-
                 /// Renames the condition `Ready`, for a second controller of the same parents, or for a kind that is not yours. That
                 /// also leaves `status.observedGeneration` to the main controller.
                 ///
@@ -300,7 +288,7 @@ macro_rules! __reconciler {
                 pub fn condition_type(mut self, name: &str) -> Self {
                     self.policy.ready_type = Some(name.into());
                     self.policy.owns_condition = true;
-                    self.controller = self.controller.without_observed_generation();
+                    self.policy.leaves_generation = true;
                     self
                 }
 

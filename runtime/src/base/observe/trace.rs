@@ -38,7 +38,7 @@ pub struct Reconciled {
     pub lookups: Vec<CacheLookup>,
     /// The children that it applied or skipped.
     pub children: Vec<StatedChild>,
-    /// The reconcile called `prune_children`.
+    /// The reconcile was complete, and its children were pruned.
     pub has_pruned: bool,
     /// `may_roll_out` returned false.
     pub awaits_rollout: bool,

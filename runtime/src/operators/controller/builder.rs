@@ -2,7 +2,6 @@
 
 mod settings;
 
-use super::rollout::Connect;
 use super::running::ControllerCore;
 use super::source::{self, Predicates};
 use super::workers::RECONCILER_DEADLINE;
@@ -16,18 +15,17 @@ use crate::informers::workqueue::RateLimiter;
 use crate::operators::reconcile::fleet::Fleet;
 use crate::operators::reconcile::read_source::ReadSource;
 use crate::operators::reconcile::run::Membership;
-use informer_core::__private::decode::{Misfits, probe};
+use informer_core::__private::decode::probe;
 use informer_core::__private::reconcile::Policy;
-use informer_core::__private::rollout::{Gating, RolloutRules};
+use informer_core::__private::rollout::RolloutRules;
 use informer_core::controller::{Mapper, Predicate, Readiness, Rollout, itself};
 use informer_core::listener::Notification;
 use informer_core::operator::Need;
-use informer_core::queue::Limiter;
 use informer_core::time::Duration;
 use informer_core::{Key, Obj, Object, Resource};
 use serde::Serialize;
 use serde_json::Value;
-use settings::{OWN_WRITES_TIMEOUT, PlannedSource, Primary, Settings};
+use settings::{PlannedSource, Primary, Settings};
 use std::collections::BTreeSet;
 
 /// A controller's sources and settings. The adapters' `Controller` documents each method.
@@ -39,7 +37,7 @@ pub struct ControllerBuilder<T> {
     settings: Settings,
 }
 
-/// A rollout whose rules depend on how the controller is started.
+/// A rollout whose fleet is not created yet, because [`ControllerBuilder::only`] may still follow.
 struct PlannedRollout<T> {
     settings: Rollout,
     /// [`Fleet::new`], which needs the bound `T: Serialize` that `build` lacks.
@@ -115,12 +113,6 @@ impl<T: Object> ControllerBuilder<T> {
         self
     }
 
-    /// Leaves `status.observedGeneration` to another controller.
-    pub fn without_observed_generation(mut self) -> Self {
-        self.settings.writes_generation = false;
-        self
-    }
-
     /// Declares a kind of children.
     pub fn manages<U: Object + Serialize>(mut self, informer: &InformerHandle<U>) -> Self {
         self.settings.add_children(informer, self.primary.0.clone());
@@ -169,12 +161,6 @@ impl<T: Object> ControllerBuilder<T> {
         self
     }
 
-    /// Notes that the reconciler is not called for an object that is being deleted.
-    pub fn skips_deletions(mut self) -> Self {
-        self.settings.skips_deletions = true;
-        self
-    }
-
     /// Replaces the readiness rule for one kind of children.
     pub fn ready_when(
         mut self,
@@ -191,12 +177,6 @@ impl<T: Object> ControllerBuilder<T> {
         T: Serialize,
     {
         self.rollout = Some(PlannedRollout { settings, new_fleet: Fleet::new::<T> });
-        self
-    }
-
-    /// Lets the rollout write after a reconciler has returned.
-    pub(crate) fn connecting(mut self, connect: Connect) -> Self {
-        self.settings.connect = Some(connect);
         self
     }
 
@@ -222,11 +202,6 @@ impl<T: Object> ControllerBuilder<T> {
     pub fn workers(mut self, workers: usize) -> Self {
         self.settings.workers = Some(workers);
         self
-    }
-
-    /// Sets the retry delays.
-    pub fn limiter(self, limiter: Limiter) -> Self {
-        self.rate_limiter(limiter.into())
     }
 
     /// Sets the retry delays.
@@ -259,9 +234,8 @@ impl<T: Object> ControllerBuilder<T> {
         self
     }
 
-    /// For a kube-runtime reconciler: `read_own_writes` is on unless it was set, and retries and `owns` behave as there.
+    /// For a kube-runtime reconciler: retries and `owns` behave as there.
     pub(crate) fn for_kube(mut self) -> Self {
-        self.settings.own_writes_timeout.get_or_insert(OWN_WRITES_TIMEOUT);
         self.settings.is_for_kube = true;
         self
     }
@@ -298,22 +272,17 @@ impl<T: Object> ControllerBuilder<T> {
         }
 
         policy.owns_condition |= self.settings.has_own_kind;
-        self.settings.own_writes_timeout.get_or_insert(OWN_WRITES_TIMEOUT);
         self.settings.deadline.get_or_insert(RECONCILER_DEADLINE);
         // The status of a parent that does not decode has to say why it is not reconciled.
         self.settings.reconcile_undecodable = true;
-        self.settings.skips_deletions = true;
 
-        // The informer learns how to decode a parent whose status does not fit its type.
-        if policy.misfits != Misfits::default() {
-            self.primary.0.misfits.get_or_init(|| policy.misfits);
-        }
         self.settings.policy = Some(policy);
         #[cfg(feature = "metrics")]
         {
             self.settings.parent_health =
                 Some(crate::operators::reconcile::parent_health::ParentHealth::new(self.only.clone()));
         }
+        // The informer learns how to decode a parent whose status does not fit its type.
         self.primary.0.parent_probe.get_or_init(|| probe::<T>);
         self
     }
@@ -327,15 +296,9 @@ impl<T: Object> ControllerBuilder<T> {
     /// Adds the sources. The caller runs the loops, and the workers on the core, which ends with its factory.
     pub fn build(self, factory: &FactoryCore) -> (Arc<ControllerCore>, Vec<Box<dyn HandlerLoop>>) {
         let ControllerBuilder { primary: informer, predicates, only, rollout, settings } = self;
+        settings.refuse_children_by_key(rollout.is_some());
         assert!(only.is_none() || settings.policy.is_some(), "Controller::only needs Controller::reconcile");
-        let mut fleet = None;
-        if let Some(rollout) = rollout
-            && settings.needs_operator_state(factory)
-        {
-            let gating = if settings.policy.is_some() { Gating::EveryWrite } else { Gating::MayRollOut };
-            let rules = RolloutRules::new(rollout.settings, gating);
-            fleet = Some((rollout.new_fleet)(&informer, rules, only));
-        }
+        let fleet = rollout.map(|rollout| (rollout.new_fleet)(&informer, RolloutRules::new(rollout.settings), only));
 
         let predicates = Arc::new(predicates);
         let reconcile_undecodable = settings.reconcile_undecodable;

@@ -13,16 +13,15 @@ use crate::operators::reconcile::session::Session;
 use crate::operators::reconcile::{AppliedChild, Pending, SendRequest};
 use informer_core::__private::decode::{Misfits, decode_parent, decode_status_fields};
 use informer_core::__private::number::parse_value;
-use informer_core::__private::readiness::{READINESS_FIELDS, RECONCILE_FAILED};
-use informer_core::__private::reconcile::{Cached, MayRollOut, Prune, SetStatus};
-use informer_core::__private::status::{StatusReport, StatusUpdate};
+use informer_core::__private::readiness::READINESS_FIELDS;
+use informer_core::__private::reconcile::{Cached, MayRollOut, Prune, WriteReport};
+use informer_core::__private::status::StatusReport;
 use informer_core::object::{Condition, Meta};
 use informer_core::operator::{Child, Readiness};
 use informer_core::{Key, Obj, Object, Resource};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-use std::fmt::Display;
 
 const NO_CONTROLLER: &str = "the context has no controller; use informer-testkit";
 
@@ -50,15 +49,6 @@ pub fn may_roll_out<T: Object + Serialize>(
     start_may_roll_out(session(cx, parent, client))
 }
 
-/// Implements `ContextExt::prune_children`.
-pub fn prune_children<T: Object>(
-    cx: &Context<T>,
-    parent: &Obj<T>,
-    client: Arc<dyn SendRequest>,
-) -> Pending<'static, ()> {
-    start_pruning(session(cx, parent, client))
-}
-
 /// Implements `ContextExt::delete_children`.
 pub fn delete_children<T: Object>(
     cx: &Context<T>,
@@ -68,18 +58,15 @@ pub fn delete_children<T: Object>(
     start_deleting(session(cx, parent, client))
 }
 
-/// Implements `ContextExt::set_status`.
-pub fn set_status<T: Object + Serialize>(
+/// Implements `ContextExt::save_status`.
+pub fn save_status<T: Object + Serialize>(
     cx: &Context<T>,
     parent: &Obj<T>,
-    fields: impl Serialize,
-    conditions: Vec<Condition>,
     client: Arc<dyn SendRequest>,
 ) -> Pending<'static, bool> {
     let is_newer = |cached: &Obj<T>| cached.uid() == parent.uid() && parent.version().is_before(&cached.version());
     let latest = Box::new(cx.get(&parent.key()).filter(is_newer).unwrap_or_else(|| parent.clone()));
-    let conditions = conditions.into_iter().map(|condition| cx.redacted(condition)).collect();
-    start_set_status(session(cx, parent, client), &fields, conditions, latest)
+    start_saving(session(cx, parent, client), latest)
 }
 
 /// Fails if `parent` is not the reconciled object, or the reconcile has ended.
@@ -104,10 +91,8 @@ fn session_even_if_ended<T: Object>(
 // A future is compiled in the crate that boxes it. These functions are not generic, so that this is not the user's crate.
 
 fn start_apply(session: Result<Session, Error>, child: Child, is_parent_alive: bool) -> Pending<'static, AppliedChild> {
-    // A call after the end of the reconcile fails. For a `Reconciler`, the procedure fails it, and not this function:
-    // the parent may have been reported as complete without this child, so the procedure also runs it again.
-    let refuse_if_ended = |it: Session| if it.state.rules.form.is_reconciler() { Ok(it) } else { it.in_time() };
-    let session = session.and_then(refuse_if_ended);
+    // A call after the end of the reconcile fails in the procedure, and not here: the parent may have been reported as
+    // complete without this child, so the procedure also runs it again.
     Box::pin(async move { session?.apply(child, is_parent_alive).await })
 }
 
@@ -115,36 +100,12 @@ fn start_may_roll_out(session: Result<Session, Error>) -> Pending<'static, bool>
     Box::pin(async move { session?.drive(MayRollOut::start).await })
 }
 
-fn start_pruning(session: Result<Session, Error>) -> Pending<'static, ()> {
-    Box::pin(async move {
-        let session = session?;
-        if session.state.rules.form.is_reconciler() {
-            return Err(Error::Context("remove the call of prune_children: End::complete prunes".into()));
-        }
-        session.drive(Prune::unwanted_children).await
-    })
-}
-
 fn start_deleting(session: Result<Session, Error>) -> Pending<'static, ()> {
     Box::pin(async move { session?.drive(Prune::all_children).await })
 }
 
-fn start_set_status(
-    session: Result<Session, Error>,
-    fields: &dyn erased_serde::Serialize,
-    conditions: Vec<Condition>,
-    cached: Box<dyn Cached>,
-) -> Pending<'static, bool> {
-    // `fields` is borrowed, so it is serialized before the future starts.
-    let prepared = session.and_then(|session| {
-        let update = StatusUpdate::new(&fields, conditions.clone(), session.parent.generation, &session.parent.manager);
-        let update = update.map_err(|why| Error::Context(format!("invalid status: {why}")))?;
-        Ok((session, update))
-    });
-    Box::pin(async move {
-        let (session, update) = prepared?;
-        session.drive(|machine| SetStatus::start(machine, &*cached, update, conditions)).await
-    })
+fn start_saving(session: Result<Session, Error>, cached: Box<dyn Cached>) -> Pending<'static, bool> {
+    Box::pin(async move { session?.drive(|machine| WriteReport::at_once(machine, &*cached)).await })
 }
 
 /// Calls `access` with the run's report, under the run's lock.
@@ -239,14 +200,14 @@ fn check_whole_status(parent: &dyn Cached, round_trip: RoundTrip) -> Result<(), 
 }
 
 impl<T> Context<T> {
-    /// Leaves a child as it is for this reconcile: `prune_children` does not delete it, and reads it unless it is cached.
+    /// Leaves a child as it is for this reconcile: pruning does not delete it, and reads it unless it is cached.
     ///
     /// Use it when one child cannot be computed, for example because its input is missing, and the others should go ahead.
     ///
     /// # Errors
     ///
     /// If `resource` was not declared as a kind of children, the key has no namespace although the resource does,
-    /// or `prune_children` was already called.
+    /// or the reconcile's pruning has begun.
     pub fn skip_child(&self, resource: &Resource, child: &Key) -> Result<(), Error> {
         let refused = || Error::Context(format!("cannot skip {resource} {child}: {NO_CONTROLLER}"));
         let scope = self.scope().ok_or_else(refused)?;
@@ -284,7 +245,7 @@ impl<T: Object> Context<T> {
     /// Changes fields of the parent's status. The library writes them when the reconcile ends, however it ends.
     ///
     /// `edit` receives the stored fields, with defaults for those that are missing. Only what it changes is
-    /// written, so a field stays until it is set to `None`. To write at once, call `set_status(&parent, (), [])` afterwards.
+    /// written, so a field stays until it is set to `None`. To write at once, call `ContextExt::save_status` afterwards.
     ///
     /// ```
     /// # use informer_runtime::adapters::exports as informer_tokio;
@@ -303,6 +264,31 @@ impl<T: Object> Context<T> {
     /// }
     /// ```
     ///
+    /// # Requests
+    ///
+    /// An unchanged status is not written. A change costs a merge patch with a version precondition, as the field
+    /// manager `NAME-status`, and conflicts are retried. A read comes first, unless the reconcile has just written the
+    /// parent, or the watch has delivered the last status write and the cached type keeps its whole status and
+    /// `managedFields`.
+    ///
+    /// # Two writers of one field
+    ///
+    /// Two controllers that state one field, list or condition type differently overwrite each other. After five
+    /// repairs in a row, each logs `keeps rewriting its status` with the other's field manager and the field, and waits
+    /// before the next: 0.5 s, doubling up to 30 s. A write with any new value is never delayed. To give each
+    /// controller its own entry, use a map or separate condition types.
+    ///
+    /// # A new API version of the parent
+    ///
+    /// Each entry of `managedFields` names an API version. Once a CRD drops a version that an entry names, every
+    /// server-side apply of that object fails with 500, including those of your users. So when the controller uses
+    /// another version than its entries `NAME` and `NAME-status` do, it moves them to its version, even if the status is
+    /// unchanged. Other managers' entries move with them if the CRD has dropped their version.
+    ///
+    /// - That costs each parent a read and a patch, once, and a dry run for each other version that entries name.
+    /// - It needs `patch` on the parent. Without that, the reconcile goes on, and the controller logs one warning.
+    /// - If the cached type drops `managedFields`, the entries move with the next change of the status.
+    ///
     /// # Errors
     ///
     /// If `F` is not a struct, a stored value does not fit it, the parent's type lacks a reported field, or the
@@ -320,10 +306,7 @@ impl<T: Object> Context<T> {
         // Decode the fields as they are stored, with the earlier edits of this report.
         let FieldsToEdit { current, defaults } = fields_to_edit(self.scope(), parent, &F::default())?;
         // A stored value that does not fit must not block the cleanup of a parent that is being deleted.
-        let misfits = match self.scope() {
-            Some(scope) if !parent.metadata().is_terminating() => scope.misfits(),
-            Some(_) | None => Misfits::Ignore,
-        };
+        let misfits = if parent.metadata().is_terminating() { Misfits::Ignore } else { Misfits::Reject };
         let mut fields: F = with_report(self.scope(), |_| {
             decode_status_fields(&current, &defaults, misfits).map_err(|error| error.to_string())
         })?;
@@ -338,11 +321,14 @@ impl<T: Object> Context<T> {
     /// Sets a condition of the parent, or removes an [absent](Condition::absent) one. The library writes it when the reconcile
     /// ends, however it ends. A reported `Ready` counts only if it is not true.
     ///
+    /// Conditions of other types stay as they are, and `lastTransitionTime` changes only with the condition's status.
+    ///
     /// See the example on [`report`](Self::report).
     ///
     /// # Errors
     ///
     /// If the controller was not started with `Controller::reconcile`.
+    #[doc(alias = "SetStatusCondition")]
     pub fn report_condition(&self, condition: Condition) -> Result<(), Error> {
         with_report(self.scope(), |report| {
             report.add_condition(self.redacted(condition));
@@ -354,28 +340,18 @@ impl<T: Object> Context<T> {
     /// that has failed, or else the first one in progress.
     ///
     /// While the parent waits for a rollout, its other children count too, as they are in the cache. A reconcile that has
-    /// applied no child and has not pruned is in progress.
+    /// applied no child is in progress.
     ///
     /// # Errors
     ///
-    /// If a child's informer caches only metadata and its kind has a status, or the context has no controller.
+    /// If a child's informer caches only metadata and its kind has a status, or the controller was not started with
+    /// `Controller::reconcile`.
     pub fn readiness(&self) -> Result<Readiness, Error> {
         let refused =
             || Error::Context("cannot tell what is ready: the context has no controller with children".into());
         let scope = self.scope().ok_or_else(refused)?;
-        let state = scope.state().ok_or_else(refused)?;
+        let state = scope.state().filter(|state| state.rules.has_reconciler).ok_or_else(refused)?;
         let uid = self.get(&scope.run.key).map(|parent| parent.uid().to_string()).unwrap_or_default();
         Ok(scope.run.machine.lock().readiness(&*state, &scope.run.key, &uid, state.manager())?)
-    }
-
-    /// Returns the condition `Ready` for `set_status`: false with the message of an error, and otherwise as
-    /// [`readiness`](Self::readiness) says. `result` is that of the code which has applied the children.
-    pub fn ready_condition<R, E: Display>(&self, result: &Result<R, E>) -> Condition {
-        let awaits_slot = self.scope.as_ref().is_some_and(|scope| scope.run.machine.lock().was_refused_a_slot());
-        let readiness = match result {
-            Err(error) if !awaits_slot => Err(error.to_string()),
-            Ok(_) | Err(_) => self.readiness().map_err(|error| error.to_string()),
-        };
-        readiness.unwrap_or_else(|message| Readiness::failed(RECONCILE_FAILED, message)).into()
     }
 }

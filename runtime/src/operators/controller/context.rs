@@ -6,9 +6,8 @@ use crate::base::sync::{Arc, WaitGroup};
 use crate::client::api::adapter::ClientSettings;
 use crate::informers::cache::lister::Lister;
 use crate::informers::factory::AnyClient;
-use informer_core::object::Meta;
 use informer_core::store::Lookup;
-use informer_core::{Key, Obj, Object};
+use informer_core::{Key, Obj};
 use std::any::Any;
 use std::fmt;
 use std::panic::AssertUnwindSafe;
@@ -32,7 +31,7 @@ use std::time::Instant;
 ///     size: u32,
 /// }
 ///
-/// /// A reconciler of the older form, for `Controller::start`.
+/// /// A reconciler that receives a key, for `Controller::start`.
 /// fn reconcile(key: Key, cx: Context<Widget>) -> Result<Outcome, ReconcileError> {
 ///     let Some(widget) = cx.get(&key) else { return Ok(Outcome::done()) };
 ///     match widget.size {
@@ -149,11 +148,6 @@ impl<T: Send + Sync + 'static> Context<T> {
     pub fn deadline(&self) -> Option<Instant> {
         self.deadline
     }
-}
-
-/// The cached object, unless it is being deleted.
-pub fn live_object<T: Object>(cx: &Context<T>, key: &Key) -> Option<Obj<T>> {
-    cx.get(key).filter(|object| !object.metadata().is_terminating())
 }
 
 /// Implements `ContextExt::client`.

@@ -74,7 +74,7 @@ impl ControllerCore {
                 let why = format!("the controller {} replaces stuck Pods", controller.name);
                 needs.add_stated(&Need::new(PODS, &["list", "delete"]), &namespaces, &why);
             }
-            if state.rules.writes_ready() && state.rules.writes_generation {
+            if state.rules.writes_ready() && state.rules.writes_generation() {
                 needs.observed_parents.push(state.rules.parents.clone());
             }
         }
@@ -91,13 +91,11 @@ fn describe_operator(state: &OperatorState, controller: &mut ControllerUse) {
     controller.children = state.kinds.iter().filter_map(|kind| kind.cache.kind_use()).collect();
     controller.fetched = fetched.filter_map(|source| source.cache.kind_use()).collect();
     controller.has_rollout = state.fleet.is_some();
-    controller.has_reconciler = rules.form.is_reconciler();
+    controller.has_reconciler = rules.has_reconciler;
     controller.has_finalizer = rules.policy.finalizers().next().is_some();
     controller.has_cleanup_deadline = rules.policy.cleanup_deadline.is_some();
 
-    let may_call_set_status = state.field_manager.is_some() && !rules.form.is_reconciler();
-    let may_write_status = rules.policy.ready_type.is_some() || may_call_set_status;
-    let otherwise = if may_write_status { StatusUse::Possible } else { StatusUse::Never };
+    let otherwise = if rules.policy.ready_type.is_some() { StatusUse::Possible } else { StatusUse::Never };
     controller.status = if rules.writes_ready() { StatusUse::Always } else { otherwise };
 }
 

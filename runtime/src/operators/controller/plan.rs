@@ -8,7 +8,7 @@ use crate::base::sync::Arc;
 use crate::client::api::plan_log::{PlanEntry, PlanLog};
 use crate::informers::informer::{AnyCache, InformerHandle};
 use informer_core::__private::controller::{HoldReason, describe_failure};
-use informer_core::__private::plan::{Ending, ObjectName};
+use informer_core::__private::plan::ObjectName;
 use informer_core::controller::Verdict;
 use informer_core::object::Meta;
 use informer_core::queue::Priority;
@@ -39,12 +39,8 @@ impl ControllerCore {
 
     pub(super) fn record_in_plan(&self, scope: &ReconcileScope, verdict: &Verdict) {
         let Some(PlanEntry { log, parent: Some(parent) }) = &scope.run.plan else { return };
-        // A `Reconciler` has said why it did not prune.
-        let is_reconciler = self.shared.operator.upgrade().is_some_and(|state| state.rules.form.is_reconciler());
-        let has_skipped_prune = self.has_children && !is_reconciler && !scope.run.machine.lock().has_pruned();
         let failure = describe_failure(verdict);
-        let ending = Ending { controller: &self.declared.name, failure: failure.as_deref(), has_skipped_prune };
-        log.with(|planner| planner.reconciled(parent, &ending));
+        log.with(|planner| planner.reconciled(parent, &self.declared.name, failure.as_deref()));
     }
 
     /// Returns true once the controller has nothing more to add to the plan.

@@ -124,8 +124,7 @@ impl<T: Object + Serialize> Functions<T> {
 
     /// Calls the function that `begun` names. If the library has just written the parent, it gets that newer state.
     fn invoke(&self, begun: Begun, cached: Obj<T>, cx: Context<T>) -> UserFuture<End> {
-        let misfits = cx.scope.as_deref().map(ReconcileScope::misfits).unwrap_or_default();
-        let parent = match begun.newer.map(|newer| self.decode(&newer, misfits)) {
+        let parent = match begun.newer.map(|newer| self.decode(&newer)) {
             Some(Ok(newer)) => newer,
             Some(Err(error)) => return failed(error),
             None => cached,
@@ -137,8 +136,8 @@ impl<T: Object + Serialize> Functions<T> {
         }
     }
 
-    fn decode(&self, newer: &Obj<DynamicObject>, misfits: Misfits) -> Result<Obj<T>, Error> {
-        match decode_parent(newer.json().as_bytes(), &self.resource, misfits) {
+    fn decode(&self, newer: &Obj<DynamicObject>) -> Result<Obj<T>, Error> {
+        match decode_parent(newer.json().as_bytes(), &self.resource, Misfits::Reject) {
             Ok(object) => Ok(Obj::new(newer.key(), newer.uid(), newer.version().to_version(), object)),
             Err(error) => Err(Error::Context(cannot_decode(&error))),
         }
@@ -278,10 +277,7 @@ impl ControllerCore {
     /// Returns the second future of a reconcile. `verdict` is the result of the first, and stands if this returns
     /// `None`.
     pub(super) fn conclude(&self, scope: &Arc<ReconcileScope>, verdict: &Verdict) -> Option<Concluding> {
-        let state = scope.state()?;
-        if !state.rules.form.is_reconciler() {
-            return self.conclude_rollout(scope, state.fleet.as_ref()?, verdict);
-        }
+        let state = scope.state().filter(|state| state.rules.has_reconciler)?;
         let active = state.records.lock().get_mut(&scope.run.key)?.active.take()?;
         let concluder = Concluder { session: Session::of(&state, &active).ok()?, parent: active.parent };
         let verdict = verdict.clone();

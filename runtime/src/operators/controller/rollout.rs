@@ -10,32 +10,22 @@
 //! | A reconcile ends | Tells the slots whether its parent still waits |
 //! | After both | Takes the waiting parents that now fit the limit from `Slots::wake`, and enqueues them |
 
-use super::context::Context;
-use super::reconciler::Concluding;
 use super::scope::ReconcileScope;
 use super::trigger::Trigger;
 use crate::base::clock::system_wall_clock;
-use crate::base::sync::Arc;
-use crate::informers::cache::lister::Lister;
 use crate::operators::controller::ControllerCore;
-use crate::operators::reconcile::SendRequest;
 use crate::operators::reconcile::fleet::Fleet;
-use crate::operators::reconcile::session::Session;
-use informer_core::__private::reconcile::{AskRollout, FleetCache, ManualEnd};
-use informer_core::__private::rollout::{ROLLOUT_ANNOTATION, RolloutEnding};
-use informer_core::controller::Verdict;
+use informer_core::__private::reconcile::FleetCache;
+use informer_core::__private::rollout::ROLLOUT_ANNOTATION;
 use informer_core::listener::Notification;
 use informer_core::object::Meta;
 use informer_core::queue::Priority;
-use informer_core::{DynamicObject, Key, Object};
+use informer_core::{Key, Object};
 #[cfg(feature = "metrics")]
 use {
     informer_core::__private::rollout::{ParentCache, RolloutPhase, RolloutState},
     informer_core::time::Duration,
 };
-
-/// Returns the adapter's client for a reconcile.
-pub(crate) type Connect = fn(&Context<DynamicObject>) -> Arc<dyn SendRequest>;
 
 /// A rollout's progress, for metrics and the status page.
 #[cfg(feature = "metrics")]
@@ -105,43 +95,6 @@ impl ControllerCore {
             let is_waiting = scope.run.machine.lock().awaits_rollout();
             fleet.slots.lock().reconciled(system_wall_clock(), &scope.run.key, is_waiting);
         }
-    }
-
-    /// Ends the reconcile of a reconciler that calls `may_roll_out` itself. `None` means that `verdict` stands.
-    pub(super) fn conclude_rollout(
-        &self,
-        scope: &Arc<ReconcileScope>,
-        fleet: &Fleet,
-        verdict: &Verdict,
-    ) -> Option<Concluding> {
-        let end = scope.run.machine.lock().manual_end(verdict);
-        match end {
-            // Its error only says that the parent waits for a slot.
-            ManualEnd::Waiting => Some(Box::pin(std::future::ready(Verdict::Done))),
-            // It has succeeded without calling `may_roll_out`.
-            ManualEnd::Paused if fleet.is_changing(&scope.run.key) => self.record_pause(scope, fleet, verdict),
-            ManualEnd::Paused | ManualEnd::AsReturned => None,
-        }
-    }
-
-    /// Records that the parent's rollout is paused, and then ends with `verdict` unless that has failed. `None` if the
-    /// parent has left the cache, or the adapter has given no client.
-    fn record_pause(&self, scope: &Arc<ReconcileScope>, fleet: &Fleet, verdict: &Verdict) -> Option<Concluding> {
-        // The adapter makes its client from a context, and needs only the scope of that.
-        let cx = Context { scope: Some(Arc::clone(scope)), ..Context::new(Lister::of([])) };
-        let parent = fleet.parent(&scope.run.key)?;
-        let connect: Connect = self.connect?;
-        let session = Session::new(scope.state(), &scope.run, &*parent, connect(&cx));
-        let verdict = verdict.clone();
-        let write = async move { session?.drive(|machine| AskRollout::end(machine, RolloutEnding::Paused)).await };
-        let guarded_write = crate::base::guard::guarded(write);
-        Some(Box::pin(async move {
-            match guarded_write.await {
-                Ok(Ok(_)) => verdict,
-                Ok(Err(error)) => Verdict::Retry(error.to_string()),
-                Err(panic) => Verdict::Panicked(panic),
-            }
-        }))
     }
 
     /// `None` if the controller has no rollout.

@@ -13,7 +13,6 @@
 //! | `enqueue_update` | Updates the key's own object | After the run, if `Echoes` lets it | If it is enqueued then |
 //! | `enqueue_from` | Is any other | At once | If it has normal priority |
 
-use super::rollout::Connect;
 use super::shared::ControllerShared;
 use super::startup::{EndedSource, SourceCheck, SourceMonitor};
 use super::state::{ControllerState, Report, RunEnd, WorkerStep};
@@ -32,7 +31,6 @@ use crate::informers::handler::Registration;
 use crate::informers::informer::AnyCache;
 use crate::informers::workqueue::RateLimiter;
 use crate::operators::reconcile::host::Host;
-use crate::operators::reconcile::state::OperatorState;
 use informer_core::__private::controller::{
     Backoff, Conditions, HoldReason, ParentUpdate, StatusChange, StatusLoop, cancel_delay, enqueue_after,
     follow_up_after, next_timer,
@@ -70,9 +68,6 @@ pub struct ControllerCore {
     /// As in kube-runtime, a run cancels the key's earlier delay, the backoff does not apply to a
     /// `Verdict::RetryAfter`, and `owns` follows every owner.
     pub(super) is_for_kube: bool,
-    pub(super) has_children: bool,
-    /// Set if the controller has a rollout.
-    pub(super) connect: Option<Connect>,
     pub(super) supports_plan: bool,
     pub(super) declared: super::needs::Declared,
 
@@ -492,13 +487,12 @@ impl ControllerCore {
 
     /// Asks the user's rate limiter for the delay after a failure. `None` if it panics.
     ///
-    /// A plain controller backs off further with every failure, as in client-go. But the events of children can run a
+    /// A controller by key backs off further with every failure, as in client-go. But the events of children can run a
     /// failing parent again before its retry is due, and such failures should not count. The operator's memory of the
     /// parent knows when the retry is due. A key without an object has no such memory, so all of its failures count.
     fn retry_delay(&self, now: Time, key: &Key, failures: u32) -> Option<Duration> {
         let backoff = |failures| guard::call(|| self.limiter.backoff(key, failures)).ok();
-        let skips_early_failures = |state: &Arc<OperatorState>| state.rules.form.is_reconciler() || self.has_children;
-        match self.shared.operator.upgrade().filter(skips_early_failures) {
+        match self.shared.operator.upgrade().filter(|state| state.rules.has_reconciler) {
             Some(state) if state.is_cached(key) => state.memory(key).lock().retry_delay(now, failures, backoff),
             Some(_) | None => backoff(failures),
         }

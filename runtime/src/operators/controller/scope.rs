@@ -9,7 +9,7 @@
 //! | `Retry-After` | The next attempt waits that long |
 //! | Requests that get 401 or 403 | The manager knows which missing permissions a parent needs |
 //! | Writes to the parent, which is the reconciled object | Later calls know its version, and its echo is recognised |
-//! | Every write, under `read_own_writes` | The key does not run again before the caches contain it |
+//! | Every write, unless `read_own_writes` is off | The key does not run again before the caches contain it |
 
 use super::own_writes::{ExpectedWrite, Sources};
 use super::running::ControllerCore;
@@ -25,7 +25,6 @@ use crate::informers::informer::Status;
 use crate::operators::reconcile::run::RunState;
 use crate::operators::reconcile::state::OperatorState;
 use informer_core::__private::controller::{HoldReason, ParentWrite, RunId, message_mut};
-use informer_core::__private::decode::Misfits;
 use informer_core::controller::Verdict;
 use informer_core::{Key, KeyRef, Resource};
 use std::any::Any;
@@ -69,11 +68,6 @@ impl ReconcileScope {
     /// `None` if the controller keeps no such state, or has stopped.
     pub(super) fn state(&self) -> Option<Arc<OperatorState>> {
         self.shared.operator.upgrade()
-    }
-
-    /// What the controller does with a status value that does not fit its type.
-    pub(super) fn misfits(&self) -> Misfits {
-        self.state().map(|state| state.rules.policy.misfits).unwrap_or_default()
     }
 
     fn is_parent(&self, written: &Written) -> bool {

@@ -305,7 +305,7 @@ impl ControllerState {
     }
 
     fn is_reconciler(&self) -> bool {
-        self.operator.as_ref().is_some_and(|operator| operator.rules.form.is_reconciler())
+        self.operator.as_ref().is_some_and(|operator| operator.rules.has_reconciler)
     }
 
     /// How many timers of keys are set.

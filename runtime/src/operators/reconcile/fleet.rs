@@ -144,10 +144,6 @@ impl Fleet {
         Census { rules: &self.rules, cache: self, now: system_wall_clock() }
     }
 
-    pub(crate) fn parent(&self, key: &Key) -> Option<Arc<dyn AnyParent>> {
-        self.parents.get(key)
-    }
-
     /// The parents with this value in the index, such as the name of a phase.
     #[cfg(feature = "metrics")]
     pub(crate) fn states(&self, value: &str) -> impl Iterator<Item = (Key, RolloutState)> {
@@ -205,7 +201,7 @@ impl FleetCache for Fleet {
     }
 
     fn fields(&self, key: &Key) -> Result<Option<Value>, Failure> {
-        self.parent(key).map(|parent| parent.masked(ROLLOUT_FIELDS)).transpose()
+        self.parents.get(key).map(|parent| parent.masked(ROLLOUT_FIELDS)).transpose()
     }
 
     fn can_cache(&self, parent: &Value, state: &RolloutState) -> bool {

@@ -163,10 +163,6 @@ impl ChildCache for ChildKind {
         self.tracker.judge().uses_schema() && self.tracker.memory.lock().is_schema_due(now)
     }
 
-    fn is_schema_wanted(&self) -> bool {
-        self.tracker.memory.lock().is_schema_wanted()
-    }
-
     fn immutable_fields(&self) -> Option<Vec<ImmutableField>> {
         self.schema.lock().as_ref().map(|schema| schema.immutable_fields.clone())
     }

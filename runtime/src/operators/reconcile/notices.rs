@@ -37,7 +37,6 @@ pub(super) fn report(notice: Notice, host: &dyn Host, state: &OperatorState, run
         Notice::StatusRewritten { rival } => {
             host.observe(&Observed::StatusRewritten { controller, key, rival: &rival })
         }
-        Notice::StatusApplyRejected(error) => tracing::debug!("cannot take ownership of status fields: {error}"),
         Notice::Unsaved(fields) => {
             tracing::warn!("{}: these status fields are not stored yet: {}", Escaped(key), Escaped(&fields))
         }

@@ -31,9 +31,10 @@ impl Session {
         client: Arc<dyn SendRequest>,
     ) -> Result<Self, Error> {
         let refused = |why: &str| Session::refused(&run.key, why);
-        let Some((manager, state)) = state.and_then(|state| Some((state.field_manager.clone()?, state))) else {
-            return Err(refused("call Controller::field_manager"));
+        let Some(state) = state.filter(|state| state.rules.has_reconciler) else {
+            return Err(refused("the controller has stopped, or was not started with Controller::reconcile"));
         };
+        let manager = state.field_manager.clone().ok_or_else(|| refused("call Controller::field_manager"))?;
         if state.is_duplicate {
             return Err(refused("another controller of the same informer has the same field manager"));
         }

@@ -17,7 +17,7 @@ fn upgrade(planner: &mut Planner, namespace: &str, parent_name: &str, image: &st
     write("ConfigMap", &format!("{parent_name}-config"), CREATE);
     write("ConfigMap", "common", CREATE);
     write("App", parent_name, Effect::Status { before: &Value::Null, after: &status });
-    planner.reconciled(&parent, &Ending { controller: "apps", failure: None, has_skipped_prune: false });
+    planner.reconciled(&parent, "apps", None);
 }
 
 fn headings(planner: Planner) -> Vec<String> {

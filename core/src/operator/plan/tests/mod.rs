@@ -32,7 +32,7 @@ fn plan_of(writes: &[(ObjectName, Effect<'_>)]) -> Plan {
     for (object, effect) in writes {
         planner.write(Some(&app()), object, *effect);
     }
-    planner.reconciled(&app(), &Ending { controller: "apps", failure: None, has_skipped_prune: false });
+    planner.reconciled(&app(), "apps", None);
     planner.finish()
 }
 
@@ -274,16 +274,15 @@ fn second_write_to_an_object_is_incomplete_unless_it_is_independent() {
 }
 
 #[test]
-fn reconcile_that_fails_or_does_not_prune_is_never_no_changes() {
-    for (verdict, has_skipped_prune, reason) in [
-        (Verdict::Done, true, "returned before prune_children"),
-        (Verdict::GiveUp("no".into()), false, "failed: no"),
-        (Verdict::Panicked("no".into()), true, "panicked: no"),
-        (Verdict::CutShort(crate::time::Duration::from_secs(1)), false, "was cancelled after 1s"),
+fn reconcile_that_fails_is_never_no_changes() {
+    for (verdict, reason) in [
+        (Verdict::GiveUp("no".into()), "failed: no"),
+        (Verdict::Panicked("no".into()), "panicked: no"),
+        (Verdict::CutShort(crate::time::Duration::from_secs(1)), "was cancelled after 1s"),
     ] {
         let mut planner = Planner::default();
         let failure = describe_failure(&verdict);
-        planner.reconciled(&app(), &Ending { controller: "apps", failure: failure.as_deref(), has_skipped_prune });
+        planner.reconciled(&app(), "apps", failure.as_deref());
         let plan = planner.finish();
         let summary = "INCOMPLETE plan for 1 parent: no changes found.";
         assert_eq!(

@@ -10,25 +10,23 @@
 //! | has a PVC that is being deleted | is refused | is given up |
 //! | is held by an administrator | waits | none, and no place in the queue |
 //! | meets a rollback, seems healthy, and has no state of this revision yet | is decided after its Pods are read | |
-//! | has failed at the revision that is rolled back ¹ | goes ahead | at once |
-//! | has been unready for the repair timeout, and is edited or has failed in an earlier slot ¹ | goes ahead | at once |
-//! | has an edited spec, with [`Gating::MayRollOut`] | goes ahead | at once |
-//! | has reserved a slot that the cache does not show yet | goes ahead ² | that one |
+//! | has failed at the revision that is rolled back | goes ahead | at once |
+//! | has been unready for the repair timeout, and is edited or has failed in an earlier slot | goes ahead | at once |
+//! | has reserved a slot that the cache does not show yet | goes ahead ¹ | that one |
 //! | asks while a new leader has unseen parents, or a sentinel's crash is not stored yet | waits | none yet |
-//! | is next by [`Rank`](super::Rank) for a free slot, and need not wait for a canary | goes ahead ² | that one |
-//! | is the first that could prove the revision; all holders are overdue and in doubt | goes ahead ² | the spare ³ |
+//! | is next by [`Rank`](super::Rank) for a free slot, and need not wait for a canary | goes ahead ¹ | that one |
+//! | is the first that could prove the revision; all holders are overdue and in doubt | goes ahead ¹ | the spare ² |
 //! | makes any other call | waits | none yet |
-//! | has completed this revision and been ready, and fails untouched while others wait ¹ | none ⁴ | at once |
-//! | is a sentinel that has crashed, or is paused and unready before the revision is proven ¹ | none ⁴ | at once |
-//! | has failed in an earlier slot, needs no change, and has yet to recover ¹ | none ⁴ | at once |
+//! | has completed this revision and been ready, and fails untouched while others wait | none ³ | at once |
+//! | is a sentinel that has crashed, or is paused and unready before the revision is proven | none ³ | at once |
+//! | has failed in an earlier slot, needs no change, and has yet to recover | none ³ | at once |
 //!
-//! 1. Only with [`Gating::EveryWrite`].
-//! 2. With `EveryWrite`, its Pods and those of the [sentinels](Role::Sentinel) are checked for crashes first.
-//! 3. One beyond a limit above 0, at most once in a repair timeout. `slots/capacity.rs` counts the slots and holders.
-//! 4. The end of its reconcile takes the slot, in `relapse.rs` or `ending.rs`.
+//! 1. Its Pods and those of the [sentinels](Role::Sentinel) are checked for crashes first.
+//! 2. One beyond a limit above 0, at most once in a repair timeout. `slots/capacity.rs` counts the slots and holders.
+//! 3. The end of its reconcile takes the slot, in `relapse.rs` or `ending.rs`.
 
 use super::baseline::{Baseline, Health};
-use super::{Blame, Case, ChildWrite, Decision, Gating, NotedChild, Notes, Position, Restarts, Role};
+use super::{Blame, Case, ChildWrite, Decision, NotedChild, Notes, Position, Restarts, Role};
 use super::{RolloutEvent, RolloutPhase, SENTINELS, Slot, Trial};
 use crate::operator::children::Alteration;
 
@@ -71,18 +69,14 @@ impl Case<'_> {
         }
 
         let may_be_cured = health == Health::LongUnready && (is_edited || notes.failed_in_earlier_slot);
-        let passes_limit = match self.rules.gating {
-            Gating::EveryWrite => failed_at_withdrawn_revision || may_be_cured,
-            Gating::MayRollOut => self.parent.has_pending_edit(),
-        };
-        if passes_limit {
+        if failed_at_withdrawn_revision || may_be_cured {
             return self.admit(phase, trial);
         }
 
         let may_take_spare = trial.blame == Blame::Revision && self.parent.can_try_revision();
         match self.slots.request(self.census, self.key, rank, may_take_spare) {
             None => self.wait(notes, event),
-            Some(_) if are_pods_unread && self.rules.gates_every_write() => self.read_pods_for_admission(),
+            Some(_) if are_pods_unread => self.read_pods_for_admission(),
             Some(slot) => self.admit(phase, Trial { is_spare: slot == Slot::Spare, ..trial }),
         }
     }
@@ -109,14 +103,14 @@ impl Case<'_> {
             trial.touch();
             // An edit that stops its Pods must not pass for a success. With `had_pods`, it then keeps its slot.
             let is_upgrading = phase == RolloutPhase::Progressing && trial.blame != Blame::WithdrawnRevision;
-            trial.had_pods |= self.rules.gates_every_write() && is_upgrading && self.parent.has_pods();
+            trial.had_pods |= is_upgrading && self.parent.has_pods();
         }
         self.admit(phase, trial)
     }
 
     /// The trial of a parent that goes on in `phase` without a new slot.
     pub(super) fn continued_trial(&self, phase: RolloutPhase) -> Trial {
-        if self.rules.gates_every_write() && matches!(self.position, Position::Reverting(_)) {
+        if matches!(self.position, Position::Reverting(_)) {
             return Trial { blame: Blame::WithdrawnRevision, ..Trial::default() };
         }
         if self.parent.phase() == Some(phase) { self.trial_of_this_revision() } else { Trial::default() }

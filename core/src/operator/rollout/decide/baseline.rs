@@ -1,7 +1,7 @@
 //! [`Baseline`]: how a parent is before its turn. That decides its [`Rank`], which is its place in the queue for a
 //! slot, and the [`Blame`], which is the cause to assume if it is not ready after its children have changed.
 
-use super::{Blame, Case, Gating, Notes, Rank, Restarts, RolloutPhase, Trial};
+use super::{Blame, Case, Notes, Rank, Restarts, RolloutPhase, Trial};
 
 pub(super) struct Baseline {
     pub(super) health: Health,
@@ -35,11 +35,8 @@ impl Case<'_> {
         let has_failed = notes.failed_in_earlier_slot || notes.unready_since.is_some() || has_crashed;
         let failed_at_withdrawn_revision = has_failed && self.is_rollback();
 
-        let blame = match self.rules.gating {
-            Gating::MayRollOut => Blame::InDoubt,
-            Gating::EveryWrite if failed_at_withdrawn_revision => Blame::WithdrawnRevision,
-            Gating::EveryWrite => blame(health, notes, is_edited),
-        };
+        let blame =
+            if failed_at_withdrawn_revision { Blame::WithdrawnRevision } else { blame(health, notes, is_edited) };
         let phase = match health {
             Health::Ready => RolloutPhase::Progressing,
             // It was `Progressing` when it failed, and stays so unless the fault counts as its own.
@@ -56,7 +53,7 @@ impl Case<'_> {
             blame,
             counts_as_success: true,
             // An edit may be meant to stop its Pods.
-            had_pods: self.rules.gates_every_write() && self.parent.has_pods() && !is_edited,
+            had_pods: self.parent.has_pods() && !is_edited,
             crashed_before_turn,
             failed_after_success: earlier_trial.failed_after_success,
             ..Trial::default()
@@ -69,9 +66,8 @@ impl Case<'_> {
         match health {
             _ if notes.failed_in_earlier_slot => Rank::FailedEarlier,
             Health::Ready if self.parent.is_canary && !notes.was_failing => Rank::Canary,
-            Health::Ready if is_edited && self.rules.gates_every_write() && !lacks_input => Rank::Edited,
+            Health::Ready if is_edited && !lacks_input => Rank::Edited,
             Health::Ready if !notes.was_failing => Rank::Ready,
-            Health::Ready if self.rules.gating == Gating::MayRollOut => Rank::Failing,
             Health::Ready | Health::BrieflyUnready => Rank::Unready,
             Health::LongUnready => Rank::Broken,
         }

@@ -6,13 +6,10 @@ use super::{Case, Decision, Notes, Position, RolloutEnding, RolloutPhase};
 impl Case<'_> {
     pub(super) fn end(&self, ending: &RolloutEnding) -> Decision {
         let go_on = |phase| self.end_in_turn(phase, self.continued_trial(phase), ending);
-        // With `may_roll_out`, a slot outlasts its revision, even under a hold.
-        let has_old_slot = !self.rules.gates_every_write() && self.parent.phase() == Some(RolloutPhase::Progressing);
         match self.position {
             _ if self.rules.is_current(self.parent) => self.end_after_success(ending),
             Position::Upgrading(phase) | Position::Reverting(phase) => go_on(phase),
             Position::Released if self.parent.is_in_turn() => go_on(RolloutPhase::Released),
-            Position::Held if has_old_slot => go_on(RolloutPhase::Progressing),
             Position::AtRevision | Position::New => self.enter(RolloutPhase::Complete, Notes::default()),
             Position::Held | Position::Released | Position::Outdated => self.end_unchanged(ending),
         }

@@ -11,11 +11,9 @@ mod turn_end;
 mod waiting;
 mod waiting_notes;
 
-pub(crate) use waiting::HELD;
-
 use super::census::{Census, Role};
 use super::notes::{NotedChild, Notes, RefusedWrite, can_store};
-use super::settings::{Gating, RolloutRules};
+use super::settings::RolloutRules;
 use super::slots::{Rank, Slot, Slots};
 use super::state::{RolloutPhase, RolloutState, UNKNOWN_REVISION};
 use super::trial::{Blame, Trial};

@@ -46,7 +46,7 @@ impl Case<'_> {
             }
         };
         notes.before = match previous {
-            _ if phase.is_changing() || !self.rules.gates_every_write() => None,
+            _ if phase.is_changing() => None,
             Some(previous) if previous != completed && previous != UNKNOWN_REVISION => Some(previous.into()),
             // Only the other parents show this rollback, until they have arrived. This keeps `is_rollback` true.
             _ if phase.is_waiting() && self.is_rollback() => Some(revision.into()),
@@ -77,7 +77,7 @@ impl Case<'_> {
     /// True if `state` only repeats the creation note, or gives a complete parent its new generation.
     pub(super) fn may_write_later(&self, state: &RolloutState) -> bool {
         let parent = self.parent;
-        if state.phase != RolloutPhase::Complete || !self.rules.gates_every_write() || parent.is_condition_overwritten {
+        if state.phase != RolloutPhase::Complete || parent.is_condition_overwritten {
             return false;
         }
         let Some(stored) = &parent.state else { return parent.completed() == Some(self.rules.revision()) };

@@ -1,13 +1,12 @@
 //! [`Position`]: where a parent stands towards the operator's revision, and so whether it has to ask for a slot.
 
-use crate::operator::rollout::{Candidate, Gating, RolloutPhase, RolloutRules};
+use crate::operator::rollout::{Candidate, RolloutPhase, RolloutRules};
 
 #[derive(Clone, Copy)]
 pub(super) enum Position {
     /// An administrator lets it change without a slot.
     Released,
-    /// Its turn for this revision has begun. With `may_roll_out`, a `Progressing` parent that is not held also keeps
-    /// the slot that it has got for another revision.
+    /// Its turn for this revision has begun.
     Upgrading(RolloutPhase),
     /// Its turn for another revision has begun, and the last revision that it has completed is this one.
     Reverting(RolloutPhase),
@@ -24,13 +23,11 @@ impl Position {
         let revision = rules.revision();
         let has_completed_revision = parent.completed() == Some(revision);
         let failed_in_earlier_slot = parent.state.as_ref().is_some_and(|state| state.notes.failed_in_earlier_slot);
-        let keeps_slots = rules.gating == Gating::MayRollOut;
         match parent.state.as_ref().filter(|state| state.phase.is_changing()) {
             Some(_) if parent.is_released_for(revision) => Position::Released,
             Some(turn) if turn.target == revision => Position::Upgrading(turn.phase),
             Some(turn) if has_completed_revision => Position::Reverting(turn.phase),
             Some(_) if parent.is_held() => Position::Held,
-            Some(turn) if turn.phase == RolloutPhase::Progressing && keeps_slots => Position::Upgrading(turn.phase),
             None if has_completed_revision && !failed_in_earlier_slot => Position::AtRevision,
             None if parent.is_held() => Position::Held,
             None if parent.is_new() => Position::New,

@@ -15,7 +15,7 @@ impl Case<'_> {
         }
         let is_stored_as_ready = self.parent.ready_since().is_some() && self.parent.changed_inputs.is_empty();
         let was_ready = trial.counts_as_success || is_stored_as_ready;
-        let has_failed = self.rules.gates_every_write() && was_ready && !is_touched && !ending.is_ready();
+        let has_failed = was_ready && !is_touched && !ending.is_ready();
         let others_wait = || self.census.cache.count(RolloutPhase::Waiting.name()) > 0;
         if (has_failed && others_wait()) || self.slots.awaits_relapse(self.key, self.parent) {
             self.relapse(trial, ending)

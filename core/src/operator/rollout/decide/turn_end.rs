@@ -1,7 +1,7 @@
 //! Decides whether a parent's turn is over when a reconcile ends. It is once the children are ready, the Pods run, and
 //! any relapse is past. The parent then completes, or gives up its slot if it is paused or skips a child.
 
-use super::{Blame, Case, Decision, Duration, Gating, Notes, Role, RolloutEnding, RolloutPhase, Trial};
+use super::{Blame, Case, Decision, Duration, Notes, Role, RolloutEnding, RolloutPhase, Trial};
 use super::{RolloutState, SENTINELS, UNKNOWN_REVISION};
 use crate::operator::readiness::Readiness;
 use alloc::format;
@@ -50,10 +50,6 @@ impl Case<'_> {
     }
 
     pub(super) fn keep_slot(&self, phase: RolloutPhase, trial: Trial, recheck: Option<Duration>) -> Decision {
-        // With `may_roll_out`, a turn is not judged, so only an administrator's release has to be stored.
-        if self.rules.gating == Gating::MayRollOut && phase != RolloutPhase::Released {
-            return Decision::default();
-        }
         let is_in_doubt = phase == RolloutPhase::Progressing && trial.blame == Blame::InDoubt;
         let left = self.timeout_left(self.parent.state_since());
         // A doubt ends when the parent has had its slot for the repair timeout, and the revision works for others.
@@ -75,7 +71,7 @@ impl Case<'_> {
         // The Pods of a paused parent run the revision, so they are checked for restarts.
         let is_only_paused = self.is_paused_by_reconciler(ending) && !self.parent.is_held();
         let had_slot = self.state_for_this_revision().is_some() && !self.parent.is_released_for(self.rules.revision());
-        if self.rules.gates_every_write() && is_only_paused && had_slot {
+        if is_only_paused && had_slot {
             notes.trial = Trial { is_sentinel: true, is_spare: self.stored_notes.trial.is_spare, ..Trial::default() };
         }
         let state = self.state_in(self.parent.waiting_phase(), notes);
@@ -92,7 +88,7 @@ impl Case<'_> {
             result.counts_as_success = true;
             // Only a parent that was healthy can prove the revision.
             result.blame = if trial.blame == Blame::Revision { Blame::Revision } else { Blame::InDoubt };
-            result.is_sentinel = self.rules.gates_every_write() && self.census.count(Role::Sentinel) < SENTINELS;
+            result.is_sentinel = self.census.count(Role::Sentinel) < SENTINELS;
         }
         self.enter(RolloutPhase::Complete, result.into())
     }

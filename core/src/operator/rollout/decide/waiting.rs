@@ -8,7 +8,7 @@ use alloc::string::String;
 use core::num::NonZeroU64;
 
 /// The reasons of `Ready` for an edit that is held, and for a change and a fault that wait for the parent's turn.
-pub(crate) const HELD: &str = "Held";
+const HELD: &str = "Held";
 const AWAITING_ROLLOUT: &str = "AwaitingRollout";
 const AWAITING_REPAIR: &str = "AwaitingRepair";
 
@@ -54,7 +54,7 @@ impl Case<'_> {
         // In the first refused reconcile, the stored phase is still `Complete`, and `Ready` is the last revision's.
         let begins_to_wait = self.parent.phase() == Some(RolloutPhase::Complete);
         let has_spec_failed = notes.was_failing && self.parent.is_generation_observed();
-        let was_tried = self.rules.gates_every_write() && begins_to_wait && has_spec_failed;
+        let was_tried = begins_to_wait && has_spec_failed;
         self.parent.has_pending_edit() && !was_tried
     }
 

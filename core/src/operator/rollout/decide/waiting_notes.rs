@@ -1,7 +1,7 @@
 //! Makes the [`Notes`] of a parent that waits for a slot. They record how it was when the wait began, so that later
 //! damage shows. Its children are noted anew for each revision, and the facts about its past are carried over.
 
-use super::{Case, ChildWrite, Gating, NotedChild, Notes, RefusedWrite, RolloutPhase, StoredChild, Trial, can_store};
+use super::{Case, ChildWrite, NotedChild, Notes, RefusedWrite, RolloutPhase, StoredChild, Trial, can_store};
 use alloc::collections::BTreeMap;
 use alloc::string::String;
 use core::num::NonZeroU64;
@@ -26,17 +26,10 @@ impl Case<'_> {
             self.note_children(&mut notes, refused);
         }
 
-        notes.was_failing = match self.rules.gating {
-            _ if was_waiting => stored.was_failing,
-            Gating::EveryWrite => parent.is_last_reconcile_unfinished(),
-            // The reconciler may report a failure of this revision before it calls `may_roll_out`.
-            Gating::MayRollOut => parent.was_failing() && !parent.has_failed_here,
-        };
-        if self.rules.gates_every_write() {
-            notes.workloads = stored.workloads.max(Some(parent.running_workloads()));
-            notes.fields = self.count_fields(&notes);
-            self.note_health(&mut notes);
-        }
+        notes.was_failing = if was_waiting { stored.was_failing } else { parent.is_last_reconcile_unfinished() };
+        notes.workloads = stored.workloads.max(Some(parent.running_workloads()));
+        notes.fields = self.count_fields(&notes);
+        self.note_health(&mut notes);
         notes
     }
 
@@ -74,7 +67,7 @@ impl Case<'_> {
     /// Whether the children are ready, apart from what this revision has done. A failed reconcile does not matter here.
     pub(super) fn was_ready_before_revision(&self, notes: &Notes) -> bool {
         // An applied certificate that is being renewed does not make the parent a broken one.
-        let matters = |child: &&StoredChild| !child.is_applied || (child.is_workload && self.rules.gates_every_write());
+        let matters = |child: &&StoredChild| !child.is_applied || child.is_workload;
         self.parent.children.iter().filter(matters).all(|child| child.is_ready)
             && !self.parent.lacks_workload()
             && !self.parent.has_stopped_workload(notes)

@@ -30,8 +30,6 @@ pub(in crate::operator::rollout) enum Rank {
     Unready,
     /// It has been unready for the repair timeout, so it has nothing to lose.
     Broken,
-    /// With `may_roll_out`, its children are ready but its reconciles have failed. It may keep its slot for ever.
-    Failing,
 }
 
 /// A place in the queue, which is sorted by these fields.
@@ -101,7 +99,7 @@ impl Capacity<'_> {
         let overdue = self.overdue();
         let is_stopped = overdue > 0 && (overdue >= self.limit() || self.census.old(Role::Canary) > 0);
         let is_spare_in_use = self.census.recent(Role::Spare) > 0;
-        if !is_stopped || is_spare_in_use || !self.census.rules.gates_every_write() {
+        if !is_stopped || is_spare_in_use {
             return BTreeSet::new();
         }
         self.lasting_roles().iter().flat_map(|role| self.census.old_keys(*role)).collect()
@@ -109,7 +107,7 @@ impl Capacity<'_> {
 
     /// The roles with which a holder keeps its slot after the repair timeout.
     fn lasting_roles(&self) -> &'static [Role] {
-        let has_nothing_to_lose = matches!(self.next_rank, Some(Rank::Broken | Rank::Failing));
+        let has_nothing_to_lose = self.next_rank == Some(Rank::Broken);
         if has_nothing_to_lose || self.census.is_proven() {
             &[Role::Blamed]
         } else {

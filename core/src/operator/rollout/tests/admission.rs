@@ -13,15 +13,13 @@ fn may_roll_out_decides_by_state_and_annotation() {
         (state(Progressing, "v2"), [Progressing, Progressing, Progressing, Released, Progressing]),
         (state(Repairing, "v1"), [Repairing, Repairing, Repairing, Released, Repairing]),
     ] {
-        for gating in [MayRollOut, EveryWrite] {
-            let phases = annotations.map(|annotation| {
-                let mut case = Fixture::new("v2", gating).without_free_slot();
-                case.store(&stored);
-                case.annotate(annotation);
-                case.phase_after(RolloutEvent::MayRollOut)
-            });
-            assert_eq!(phases, expected, "{stored:?}");
-        }
+        let phases = annotations.map(|annotation| {
+            let mut case = outdated().without_free_slot();
+            case.store(&stored);
+            case.annotate(annotation);
+            case.phase_after(RolloutEvent::MayRollOut)
+        });
+        assert_eq!(phases, expected, "{stored:?}");
     }
 }
 
@@ -37,7 +35,7 @@ fn child_is_not_noted_as_unchanged_while_its_namesake_is_unapplied() {
         (vec![namesake, applied.clone()], change(), NotedChild::Existed(STORED)),
         (vec![applied], create, NotedChild::Existed(STORED)),
     ] {
-        let mut case = automatic();
+        let mut case = outdated();
         case.annotate("hold");
         case.children.splice(1.., services);
         assert!(!case.decide(refused).is_allowed);
@@ -46,15 +44,14 @@ fn child_is_not_noted_as_unchanged_while_its_namesake_is_unapplied() {
 }
 
 #[test]
-fn earlier_holder_passes_the_limit_only_after_the_repair_timeout_or_in_the_older_form() {
-    for (gating, phase, unready_for, expected) in [
-        (EveryWrite, Progressing, 600, "v1 -> v3"),
-        (EveryWrite, Progressing, 599, "v2 -> v3"),
-        (MayRollOut, Progressing, 0, "v1 -> v3"),
-        (EveryWrite, Repairing, 600, "v2 -> v3"),
-        (EveryWrite, Released, 600, "v2 -> v3"),
+fn earlier_holder_passes_the_limit_only_after_the_repair_timeout() {
+    for (phase, unready_for, expected) in [
+        (Progressing, 600, "v1 -> v3"),
+        (Progressing, 599, "v2 -> v3"),
+        (Repairing, 600, "v2 -> v3"),
+        (Released, 600, "v2 -> v3"),
     ] {
-        let mut case = Fixture::new("v3", gating).without_free_slot();
+        let mut case = Fixture::new("v3").without_free_slot();
         // Its edit has waited for long.
         case.set_ready("False", "AwaitingRollout");
         case.now += 1_000;
@@ -68,7 +65,7 @@ fn earlier_holder_passes_the_limit_only_after_the_repair_timeout_or_in_the_older
 
 #[test]
 fn edited_parent_waits_and_gives_the_command_that_releases_it() {
-    let mut case = automatic().without_free_slot();
+    let mut case = outdated().without_free_slot();
     case.edit();
     let obstacle = case.decide(change()).obstacle.unwrap();
     assert_eq!(obstacle.reason(), "AwaitingRollout");
@@ -76,33 +73,30 @@ fn edited_parent_waits_and_gives_the_command_that_releases_it() {
         obstacle.message().ends_with("kubectl annotate --overwrite databases db -n ns informer-rollout=release:v2")
     );
     case.annotate("hold");
-    assert_eq!(case.decide(change()).obstacle.unwrap().reason(), HELD);
+    assert_eq!(case.decide(change()).obstacle.unwrap().reason(), "Held");
     assert!(case.candidate().has_pending_edit());
 }
 
 #[test]
-fn edit_does_not_wait_if_the_parent_is_broken_or_calls_may_roll_out() {
-    for (gating, is_ready, expected) in [(EveryWrite, false, Repairing), (MayRollOut, true, Progressing)] {
-        let mut case = Fixture::new("v2", gating).without_free_slot();
-        case.edit();
-        case.break_down(600);
-        case.children[0].is_ready = is_ready;
-        assert_eq!(case.phase_after(change()), expected);
-    }
+fn edit_does_not_wait_if_the_parent_is_broken() {
+    let mut case = outdated().without_free_slot();
+    case.edit();
+    case.break_down(600);
+    assert_eq!(case.phase_after(change()), Repairing);
 }
 
 #[test]
 fn edit_that_was_applied_does_not_admit_the_parent_to_the_next_revision() {
-    let mut case = Fixture::new("v1", MayRollOut).without_free_slot();
+    let mut case = Fixture::new("v1").without_free_slot();
     case.edit();
     case.decide(RolloutEvent::MayRollOut);
-    case.rules = RolloutRules::new(Rollout::new("v2"), MayRollOut);
+    case.rules = rules("v2");
     assert_eq!(case.phase_after(RolloutEvent::MayRollOut), Waiting);
 }
 
 #[test]
 fn generation_from_a_backup_is_replaced() {
-    let mut case = automatic().without_free_slot();
+    let mut case = outdated().without_free_slot();
     case.store(&RolloutState { generation: Some(9), ..state(Waiting, "v1") });
     case.decide(change());
     assert_eq!(case.state().generation, Some(1));
@@ -110,18 +104,18 @@ fn generation_from_a_backup_is_replaced() {
 
 #[test]
 fn failed_reconcile_does_not_make_a_parent_a_repair() {
-    let mut case = automatic();
+    let mut case = outdated();
     case.set_ready("False", "ReconcileFailed");
     assert_eq!(case.phase_after(change()), Progressing);
 }
 
 #[test]
 fn failure_is_noted_only_from_before_the_wait() {
-    let mut failing = automatic().without_free_slot();
+    let mut failing = outdated().without_free_slot();
     failing.set_ready("False", "ReconcileFailed");
     assert_eq!(failing.decide(change()).obstacle.unwrap().reason(), "AwaitingRepair");
 
-    let mut waiting = automatic().without_free_slot();
+    let mut waiting = outdated().without_free_slot();
     waiting.decide(change());
     waiting.set_ready("False", "ReconcileFailed");
     assert!(waiting.decide(change()).obstacle.is_none());
@@ -129,8 +123,8 @@ fn failure_is_noted_only_from_before_the_wait() {
 
 #[test]
 fn pruning_needs_a_slot() {
-    assert!(!automatic().without_free_slot().decide(RolloutEvent::Prune).is_allowed);
-    assert!(automatic().decide(RolloutEvent::Prune).takes_slot);
+    assert!(!outdated().without_free_slot().decide(RolloutEvent::Prune).is_allowed);
+    assert!(outdated().decide(RolloutEvent::Prune).takes_slot);
 }
 
 #[test]
@@ -138,7 +132,7 @@ fn parent_without_status_goes_ahead_only_without_a_workload() {
     let mut orphan = child(&SET, 1);
     orphan.is_orphan = true;
     for (children, expected) in [(vec![], Complete), (vec![child(&SERVICE, 1)], Complete), (vec![orphan], Waiting)] {
-        let mut case = automatic().without_free_slot();
+        let mut case = outdated().without_free_slot();
         case.parent["status"].take();
         case.children = children;
         assert_eq!(case.phase_after(change()), expected);
@@ -147,14 +141,14 @@ fn parent_without_status_goes_ahead_only_without_a_workload() {
 
 #[test]
 fn waiting_parent_without_its_workload_is_not_ready() {
-    let mut case = automatic().without_free_slot();
+    let mut case = outdated().without_free_slot();
     case.children.remove(0);
     assert_eq!(case.decide(write(&SET, 2, Alteration::Create)).obstacle.unwrap().reason(), "AwaitingRepair");
 }
 
 #[test]
 fn deleted_child_of_a_waiting_parent_is_created_only_as_it_was() {
-    let mut case = automatic().without_free_slot();
+    let mut case = outdated().without_free_slot();
     case.decide(change());
     case.children.pop();
     let repair = case.decide(write(&SERVICE, STORED, Alteration::Create));
@@ -168,7 +162,7 @@ fn deleted_child_of_a_waiting_parent_is_created_only_as_it_was() {
 
 #[test]
 fn child_that_the_revision_does_not_change_follows_its_inputs_but_no_edit() {
-    let mut case = automatic().without_free_slot();
+    let mut case = outdated().without_free_slot();
     case.children[1].is_applied = true;
     case.decide(change());
     assert!(case.decide(write(&SERVICE, 5, Alteration::Change)).is_allowed);
@@ -178,7 +172,7 @@ fn child_that_the_revision_does_not_change_follows_its_inputs_but_no_edit() {
 
 #[test]
 fn changed_input_of_a_blocked_child_is_reported() {
-    let mut case = automatic().without_free_slot();
+    let mut case = outdated().without_free_slot();
     assert!(case.decide(change()).obstacle.is_none());
     assert_eq!(case.decide(write(&SET, 3, Alteration::Change)).obstacle.unwrap().reason(), "AwaitingRollout");
     assert!(case.decide(write(&SET, STORED, Alteration::Repair)).is_allowed);
@@ -199,7 +193,7 @@ fn parent_that_skips_may_roll_out_unless_held_but_its_writes_wait() {
 fn parent_whose_reconciler_was_waiting_is_not_ready_while_it_waits_for_a_slot() {
     for (reason, is_ready) in [("Resyncing", false), ("InProgress", true)] {
         let message = "StatefulSet db: 0 of 1 Pods";
-        let mut case = automatic().without_free_slot();
+        let mut case = outdated().without_free_slot();
         case.set_ready("False", reason);
         case.parent["status"]["conditions"].as_array_mut().unwrap().last_mut().unwrap()["message"] = message.into();
         assert_eq!(case.decide(change()).obstacle.is_none(), is_ready, "{reason}");
@@ -208,7 +202,7 @@ fn parent_whose_reconciler_was_waiting_is_not_ready_while_it_waits_for_a_slot() 
 
 #[test]
 fn repair_that_is_scaled_to_zero_keeps_its_slot_and_says_so() {
-    let mut case = automatic();
+    let mut case = outdated();
     case.cache.waiting = 1;
     case.children[0].is_ready = false;
     assert_eq!(case.phase_after(change()), Repairing);

@@ -24,7 +24,7 @@ fn holder_is_in_doubt_after_a_skip_a_pause_a_changed_input_or_a_loss() {
 
 #[test]
 fn parent_whose_reconciles_have_failed_before_its_turn_is_in_doubt() {
-    let mut case = automatic();
+    let mut case = outdated();
     case.set_ready("False", "ReconcileFailed");
     assert_eq!(case.trial_after(change()).blame, Blame::InDoubt);
 }
@@ -70,7 +70,7 @@ fn release_that_stops_the_pods_of_an_untouched_parent_keeps_its_slot_even_if_it_
 
 #[test]
 fn edit_that_prunes_the_workload_frees_the_slot_and_is_no_success() {
-    let mut case = automatic();
+    let mut case = outdated();
     case.edit();
     case.decide(RolloutEvent::Prune);
     assert_eq!(case.phase_after(complete(true)), RolloutPhase::Complete);
@@ -78,7 +78,7 @@ fn edit_that_prunes_the_workload_frees_the_slot_and_is_no_success() {
 }
 
 fn behind_a_doubtful_holder() -> Fixture {
-    let mut case = automatic();
+    let mut case = outdated();
     case.cache.roles.push("Doubtful");
     case
 }
@@ -106,8 +106,8 @@ fn edited_spare_parent_loses_its_slot_once_another_has_proven_the_revision() {
 
 #[test]
 fn waiting_parents_are_woken_once_to_name_a_canary_that_blocks_free_slots() {
-    let mut case = automatic();
-    case.rules = RolloutRules::new(Rollout::new("v2").max_parents(3), EveryWrite);
+    let mut case = outdated();
+    case.rules = RolloutRules::new(Rollout::new("v2").max_parents(3));
     case.cache.roles = vec!["Doubtful", "Canary"];
     case.edit();
     assert!(!case.decide(change()).is_allowed);

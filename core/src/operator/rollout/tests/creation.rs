@@ -4,7 +4,7 @@ use super::*;
 
 /// It has its workload but no status, as after a crash, and no slot is free.
 fn interrupted(note: &str) -> Fixture {
-    let mut case = automatic().without_free_slot();
+    let mut case = outdated().without_free_slot();
     case.parent = json!({"metadata": {"uid": "u1", "generation": 1, "annotations": {"informer-note-revision": note}}});
     case.children.truncate(1);
     case
@@ -51,12 +51,12 @@ fn note_is_ignored_once_the_parent_has_a_state() {
 
 #[test]
 fn only_the_generation_of_a_complete_parent_may_be_written_later() {
-    let mut case = automatic();
+    let mut case = outdated();
     assert!(!case.decide(change()).may_write_later);
     case.edit();
     assert!(!case.decide_only(&change()).may_write_later, "it holds a slot");
 
-    let mut case = Fixture::new("v1", EveryWrite);
+    let mut case = Fixture::new("v1");
     case.edit();
     assert!(case.decide(change()).may_write_later);
 

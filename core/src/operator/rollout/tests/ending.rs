@@ -5,8 +5,8 @@ use RolloutPhase::{Complete, Progressing, Released, Repairing, Waiting};
 
 #[test]
 fn parent_completes_without_a_slot_unless_a_child_was_skipped() {
-    assert_eq!(automatic().without_free_slot().phase_after(complete(false)), Complete);
-    assert_eq!(automatic().phase_after(skipped()), Waiting);
+    assert_eq!(outdated().without_free_slot().phase_after(complete(false)), Complete);
+    assert_eq!(outdated().phase_after(skipped()), Waiting);
 }
 
 #[test]
@@ -60,7 +60,7 @@ fn parent_without_pods_or_with_an_edit_is_no_success() {
 
     let mut edited = admitted();
     edited.edit();
-    let mut idle = automatic();
+    let mut idle = outdated();
     idle.children[0] = child(&SET, 0);
     idle.decide(change());
     for mut case in [edited, idle] {
@@ -71,7 +71,7 @@ fn parent_without_pods_or_with_an_edit_is_no_success() {
 
 #[test]
 fn repair_for_an_earlier_revision_ends_if_nothing_differs() {
-    let mut case = Fixture::new("v3", EveryWrite);
+    let mut case = Fixture::new("v3");
     case.store(&state(Repairing, "v1"));
     assert_eq!(case.phase_after(complete(false)), Complete);
 }
@@ -91,12 +91,8 @@ fn relapse_narrows_the_limit_and_lasts_until_ready_for_30s() {
 
 #[test]
 fn relapse_needs_a_failure_without_an_edit_while_others_wait() {
-    let exemptions: [fn(&mut Fixture); 4] = [
-        Fixture::edit,
-        |case| case.cache.waiting = 0,
-        |case| case.annotate("release:v2"),
-        |case| case.rules = RolloutRules::new(Rollout::new("v2"), MayRollOut),
-    ];
+    let exemptions: [fn(&mut Fixture); 3] =
+        [Fixture::edit, |case| case.cache.waiting = 0, |case| case.annotate("release:v2")];
     for exempt in exemptions {
         let mut case = completed();
         exempt(&mut case);
@@ -138,16 +134,7 @@ fn overdue_holder_narrows_the_limit() {
 
 #[test]
 fn held_parent_does_not_complete_even_if_nothing_differs() {
-    let mut case = automatic();
+    let mut case = outdated();
     case.annotate("hold");
     assert_eq!(case.phase_after(complete(true)), RolloutPhase::Held);
-}
-
-#[test]
-fn held_parent_in_the_older_form_keeps_the_slot_of_an_earlier_revision_until_it_is_ready() {
-    let mut case = Fixture::new("v3", MayRollOut);
-    case.store(&state(Progressing, "v1"));
-    case.annotate("hold");
-    assert_eq!(case.decide(complete(false)).write, None);
-    assert_eq!(case.phase_after(complete(true)), Complete);
 }

@@ -148,56 +148,17 @@ fn conditions_of_release_9c0085d_keep_their_meaning() {
     let lines = include_str!("../9c0085d.jsonl").lines();
     assert_eq!(lines.clone().count(), expected.len());
     for (line, (phase, completed, since, is_allowed)) in lines.zip(expected) {
-        for gating in [MayRollOut, EveryWrite] {
-            let mut case = Fixture::new("v2-bad", gating).without_free_slot();
-            case.parent = serde_json::from_str(line).unwrap();
-            let stored = RolloutState { target: "v2-bad".into(), since, ..state(phase, completed) };
-            assert_eq!(case.state(), stored);
-            assert_eq!(case.rules.counted_phase(&case.candidate()), phase);
+        let mut case = Fixture::new("v2-bad").without_free_slot();
+        case.parent = serde_json::from_str(line).unwrap();
+        let stored = RolloutState { target: "v2-bad".into(), since, ..state(phase, completed) };
+        assert_eq!(case.state(), stored);
+        assert_eq!(case.rules.counted_phase(&case.candidate()), phase);
 
-            let decision = case.decide(RolloutEvent::MayRollOut);
-            assert_eq!(decision.is_allowed, is_allowed, "{phase:?}");
-            assert!(!decision.takes_slot && decision.obstacle.is_none(), "{phase:?}");
-            // Only a parent that waits gets notes.
-            assert_eq!(decision.write.is_some(), !is_allowed, "{phase:?}");
-            assert_eq!(RolloutState { notes: Notes::default(), ..case.state() }, stored);
-        }
-    }
-}
-
-/// What `may_roll_out` of commit 9c0085d does with a parent that has children, and no edit or annotation. It is frozen.
-fn decision_of_9c0085d(parent: &Value, revision: &str) -> &'static str {
-    let condition = items(&parent["status"]["conditions"]).iter().find(|one| one["type"] == "RolledOut").unwrap();
-    let message = text(&condition["message"]);
-    let (completed, target) = message.split_once(" -> ").unwrap_or((message, message));
-    assert!(!completed.contains(' ') && !target.contains(' '), "the whole message is revisions");
-    let is_admitted = completed == revision || target == revision;
-    match text(&condition["reason"]) {
-        "Complete" | "Waiting" | "Held" if completed == revision => "is complete",
-        "Complete" | "Waiting" | "Held" => "needs a slot",
-        "Repairing" | "Released" if !is_admitted => "needs a slot",
-        "Progressing" | "Repairing" | "Released" => "goes on",
-        unknown => panic!("{unknown} would pass as Progressing"),
-    }
-}
-
-#[test]
-fn release_9c0085d_understands_what_is_written() {
-    let meanings = |case: &Fixture| ["v1", "v2"].map(|revision| decision_of_9c0085d(&case.parent, revision));
-
-    let mut waiting = automatic().without_free_slot();
-    waiting.decide(change());
-    assert_eq!(meanings(&waiting), ["is complete", "needs a slot"]);
-
-    assert_eq!(meanings(&admitted()), ["goes on", "goes on"]);
-    assert_eq!(meanings(&completed()), ["needs a slot", "is complete"]);
-    assert_eq!(meanings(&relapsed()), ["goes on", "goes on"]);
-
-    for ending in [skipped(), RolloutEvent::End(RolloutEnding::Paused)] {
-        for mut case in [admitted(), relapsed()] {
-            case.now += 30;
-            case.decide(ending.clone());
-            assert_eq!(meanings(&case), ["needs a slot", "needs a slot"]);
-        }
+        let decision = case.decide(RolloutEvent::MayRollOut);
+        assert_eq!(decision.is_allowed, is_allowed, "{phase:?}");
+        assert!(!decision.takes_slot && decision.obstacle.is_none(), "{phase:?}");
+        // Only a parent that waits gets notes.
+        assert_eq!(decision.write.is_some(), !is_allowed, "{phase:?}");
+        assert_eq!(RolloutState { notes: Notes::default(), ..case.state() }, stored);
     }
 }

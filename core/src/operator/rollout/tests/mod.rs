@@ -12,7 +12,6 @@ mod slots;
 mod stuck_pod;
 mod withheld;
 
-use super::Gating::{EveryWrite, MayRollOut};
 use super::notes::{NotedChild, Notes, RefusedWrite};
 use super::trial::{Blame, Trial};
 use super::*;
@@ -34,7 +33,7 @@ const SERVICE: Resource = Resource::namespaced("", "v1", "services", "Service");
 const STORED: u64 = 1;
 
 fn rules(revision: &str) -> RolloutRules {
-    RolloutRules::new(Rollout::new(revision), EveryWrite)
+    RolloutRules::new(Rollout::new(revision))
 }
 
 fn state(phase: RolloutPhase, completed: &str) -> RolloutState {
@@ -120,13 +119,13 @@ struct Fixture {
     cache: Counts,
 }
 
-fn automatic() -> Fixture {
-    Fixture::new("v2", EveryWrite)
+fn outdated() -> Fixture {
+    Fixture::new("v2")
 }
 
 /// It holds a slot for `v2`, and has applied its children.
 fn admitted() -> Fixture {
-    let mut case = automatic();
+    let mut case = outdated();
     assert!(case.decide(change()).takes_slot);
     for child in &mut case.children {
         child.is_applied = true;
@@ -147,9 +146,9 @@ fn relapsed() -> Fixture {
 }
 
 impl Fixture {
-    fn new(revision: &str, gating: Gating) -> Self {
+    fn new(revision: &str) -> Self {
         let mut case = Fixture {
-            rules: RolloutRules::new(Rollout::new(revision), gating),
+            rules: rules(revision),
             now: 1_000,
             key: Key::new("ns", "db"),
             parent: json!({"metadata": {"generation": 1, "resourceVersion": "1"}}),

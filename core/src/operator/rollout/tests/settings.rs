@@ -25,7 +25,7 @@ fn is_older_than_compares_leading_versions() {
 fn repair_counts_until_its_timeout_in_a_bounded_number_of_periods() {
     let since = 1_000_000;
     for timeout in [1, 31, 600, 86_400] {
-        let rules = RolloutRules::new(Rollout::new("v2").repair_timeout(Duration::from_secs(timeout)), EveryWrite);
+        let rules = RolloutRules::new(Rollout::new("v2").repair_timeout(Duration::from_secs(timeout)));
         let periods = |age: u64| rules.recent_repair_periods(Duration::from_secs(since + age));
         let counts = |age| periods(age).contains(&rules.repair_period(since));
         assert!(counts(0) && counts(timeout - 1) && !counts(timeout + timeout / 16), "{timeout}");

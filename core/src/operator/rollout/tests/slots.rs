@@ -25,9 +25,9 @@ fn slots_go_to_canaries_relapsed_edited_ready_failing_and_broken_parents_in_turn
         },
         |case| case.parent["metadata"]["labels"][ROLLOUT_ANNOTATION] = "canary".into(),
     ];
-    let mut fleet = Fixture::new("v3", EveryWrite);
+    let mut fleet = Fixture::new("v3");
     for (index, prepare) in kinds.into_iter().enumerate() {
-        let mut case = Fixture::new("v3", EveryWrite).without_free_slot();
+        let mut case = Fixture::new("v3").without_free_slot();
         case.key = Key::new("ns", &format!("{index}"));
         case.slots = fleet.slots;
         prepare(&mut case);
@@ -43,7 +43,7 @@ fn slots_go_to_canaries_relapsed_edited_ready_failing_and_broken_parents_in_turn
 
 #[test]
 fn canary_that_was_failing_does_not_wait_for_itself() {
-    let mut case = automatic();
+    let mut case = outdated();
     case.parent["metadata"]["labels"][ROLLOUT_ANNOTATION] = "canary".into();
     case.set_ready("False", "ReconcileFailed");
     assert!(case.decide(change()).takes_slot);
@@ -51,7 +51,7 @@ fn canary_that_was_failing_does_not_wait_for_itself() {
 
 #[test]
 fn held_parent_leaves_the_queue() {
-    let mut case = automatic().without_free_slot();
+    let mut case = outdated().without_free_slot();
     case.decide(change());
     case.annotate("hold");
     case.decide(change());
@@ -63,7 +63,7 @@ fn held_parent_leaves_the_queue() {
 #[test]
 fn repair_times_out_only_after_a_proof_or_if_no_ready_parent_waits() {
     for (mut case, rank, is_free) in
-        [(automatic(), Rank::Ready, false), (automatic(), Rank::Broken, true), (completed(), Rank::Ready, true)]
+        [(outdated(), Rank::Ready, false), (outdated(), Rank::Broken, true), (completed(), Rank::Ready, true)]
     {
         case.cache.repairing = 2;
         case.now += 700;
@@ -73,7 +73,7 @@ fn repair_times_out_only_after_a_proof_or_if_no_ready_parent_waits() {
 
 #[test]
 fn new_leader_gives_out_no_slot_while_its_first_pass_goes_on() {
-    let mut case = automatic();
+    let mut case = outdated();
     let names = ["a", "b", "c", "d", "hangs"];
     case.slots.begin_term(Duration::from_secs(case.now), names.map(|name| Key::new("ns", name)).into());
     for name in &names[..4] {
@@ -102,7 +102,7 @@ fn assert_canary_is_awaited_while_queued(mut case: Fixture) {
 
 #[test]
 fn canary_keeps_its_rank_while_its_first_reconcile_is_queued() {
-    let mut case = automatic();
+    let mut case = outdated();
     let parents = ["a-hangs", "canary", "db"].map(|name| Key::new("ns", name));
     case.slots.begin_term(Duration::from_secs(case.now), parents.into());
     assert_canary_is_awaited_while_queued(case);
@@ -110,7 +110,7 @@ fn canary_keeps_its_rank_while_its_first_reconcile_is_queued() {
 
 #[test]
 fn canary_keeps_its_rank_while_it_is_queued_to_take_its_slot() {
-    let mut case = automatic();
+    let mut case = outdated();
     case.queue("canary", Rank::Canary);
     assert_eq!(case.wake(), [Key::new("ns", "canary")]);
     assert_canary_is_awaited_while_queued(case);
@@ -118,7 +118,7 @@ fn canary_keeps_its_rank_while_it_is_queued_to_take_its_slot() {
 
 #[test]
 fn woken_parent_that_does_not_come_loses_its_place() {
-    let mut case = automatic();
+    let mut case = outdated();
     case.queue("a", Rank::Ready);
     case.queue("b", Rank::Ready);
     assert_eq!(case.wake(), [Key::new("ns", "a")]);
@@ -129,7 +129,7 @@ fn woken_parent_that_does_not_come_loses_its_place() {
 
 #[test]
 fn reservation_counts_until_each_of_its_writes_is_rejected() {
-    let mut case = automatic();
+    let mut case = outdated();
     for _ in 0..2 {
         case.reserve();
     }
@@ -143,7 +143,7 @@ fn reservation_counts_until_each_of_its_writes_is_rejected() {
 #[test]
 fn work_of_a_waiting_decision_and_of_wake_does_not_grow_with_the_fleet() {
     let work = |parents: usize, progressing: usize| {
-        let mut case = automatic();
+        let mut case = outdated();
         case.cache.waiting = parents;
         case.cache.progressing = progressing;
         for index in 0..parents {
@@ -162,7 +162,7 @@ fn work_of_a_waiting_decision_and_of_wake_does_not_grow_with_the_fleet() {
 #[test]
 fn parent_with_a_reservation_gets_the_same_slot_again() {
     for is_spare in [false, true] {
-        let mut case = automatic().without_free_slot();
+        let mut case = outdated().without_free_slot();
         let notes = Trial { is_spare, ..Trial::default() }.into();
         let admission = RolloutState { notes, ..state(RolloutPhase::Progressing, "v1") };
         case.slots.reserve(&case.rules, &case.key, &case.candidate(), &admission);

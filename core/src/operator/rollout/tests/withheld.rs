@@ -3,7 +3,7 @@
 use super::*;
 
 fn waiting() -> Fixture {
-    let mut case = automatic().without_free_slot();
+    let mut case = outdated().without_free_slot();
     assert!(case.decide(change()).obstacle.is_none());
     case
 }
@@ -30,7 +30,7 @@ fn changed_input_of_a_parent_without_pods_waits_only_for_the_repair_timeout() {
 
 #[test]
 fn edit_whose_reconcile_was_interrupted_is_withheld() {
-    let mut case = automatic().without_free_slot();
+    let mut case = outdated().without_free_slot();
     case.edit();
     case.store(&RolloutState { generation: Some(2), ..state(RolloutPhase::Complete, "v1") });
     assert_eq!(case.decide(change()).obstacle.unwrap().reason(), "AwaitingRepair");
@@ -46,13 +46,10 @@ fn child_that_has_lost_a_field_is_named() {
 }
 
 #[test]
-fn earlier_failure_counts_after_a_failed_write_of_the_notes() {
-    let mut case = automatic().without_free_slot();
+fn failure_before_the_wait_keeps_the_parent_unready() {
+    let mut case = outdated().without_free_slot();
     case.set_ready("False", "ReconcileFailed");
-    let mut candidate = case.candidate();
-    candidate.has_failed_here = true;
-    let key = case.key.clone();
-    assert!(case.with_slots(|slots, census| census.decide(&key, &candidate, &change(), slots)).obstacle.is_some());
+    assert!(case.decide_only(&change()).obstacle.is_some());
 }
 
 #[test]

@@ -406,7 +406,7 @@ macro_rules! __api_type {
 
             /// Manages the finalizer `name`, such as `example.com/cleanup`. Call it at the start of a reconcile.
             ///
-            /// This is for the older `Controller::start`. A [`Reconciler`](crate::Reconciler) has [`finalizer`](crate::Reconciler::finalizer).
+            /// This is for `Controller::start`, which reconciles by key. A [`Reconciler`](crate::Reconciler) has [`finalizer`](crate::Reconciler::finalizer).
             ///
             /// - If the object is not being deleted, adds the finalizer unless it is present, and returns the object
             ///   with the finalizer. Continue the reconcile with that object.

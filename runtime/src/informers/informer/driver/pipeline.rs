@@ -234,8 +234,7 @@ impl<T: Send + Sync + 'static> Pipeline<T> {
     fn decode(&mut self, now: Time, mut job: DecodeJob) {
         // A controller can make these objects its parents after the informer has started.
         if let Some(find_misfit) = self.inner.parent_probe.get() {
-            let misfits = self.inner.misfits.get().copied().unwrap_or_default();
-            decode_as_parents(&mut self.codec, *find_misfit, misfits);
+            decode_as_parents(&mut self.codec, *find_misfit);
         }
         job.hash_for(&self.codec);
         if self.distrusts_preloaded && !self.machine.untyped().has_synced() {

@@ -14,7 +14,6 @@ use crate::operators::controller::caches::SourceCaches;
 use crate::operators::controller::needs::Declared;
 use crate::operators::controller::related::Related;
 use crate::operators::controller::relists::Relists;
-use crate::operators::controller::rollout::Connect;
 use crate::operators::controller::running::{ControllerCore, Selection};
 use crate::operators::controller::shared::ControllerShared;
 use crate::operators::controller::source::{self, Attached};
@@ -32,7 +31,7 @@ use crate::operators::reconcile::state::OperatorState;
 use informer_core::__private::children::can_be_child;
 use informer_core::__private::controller::{Admission, Concurrency};
 use informer_core::__private::readiness::ReadinessRule;
-use informer_core::__private::reconcile::{Policy, Rules};
+use informer_core::__private::reconcile::{Policy, Rules, is_stateful_set};
 use informer_core::controller::{Controller, ControllerConfig};
 use informer_core::operator::Need;
 use informer_core::time::Duration;
@@ -40,8 +39,8 @@ use informer_core::{DynamicObject, Key, Object, Resource};
 use serde::Serialize;
 use std::collections::BTreeSet;
 
-/// The default of `read_own_writes` with children, a `Reconciler` or a kube-runtime reconciler.
-pub(super) const OWN_WRITES_TIMEOUT: Duration = Duration::from_secs(5);
+/// The default of `read_own_writes`.
+const OWN_WRITES_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// What was declared. The methods of [`ControllerBuilder`](super::ControllerBuilder) describe the fields that they set.
 #[derive(Default)]
@@ -56,15 +55,12 @@ pub(super) struct Settings {
     pub(super) cuts_short: bool,
     pub(super) is_for_kube: bool,
     pub(super) field_manager: Option<Arc<str>>,
-    pub(super) writes_generation: bool,
     pub(super) readiness_rules: Vec<(Resource, ReadinessRule)>,
     pub(super) supports_plan: bool,
-    pub(super) skips_deletions: bool,
     pub(super) needs: Vec<Need>,
     pub(super) namespaces: Option<BTreeSet<String>>,
     pub(super) has_own_kind: bool,
     pub(super) policy: Option<Policy>,
-    pub(super) connect: Option<Connect>,
     pub(super) event_source: Option<Arc<str>>,
     #[cfg(feature = "metrics")]
     pub(super) parent_health: Option<crate::operators::reconcile::parent_health::ParentHealth>,
@@ -103,7 +99,7 @@ pub(super) fn refuse_chosen_shard(cache: &dyn AnyCache) {
 
 impl Settings {
     pub(super) fn new(resource: &Resource) -> Self {
-        Settings { name: resource.to_string().into(), writes_generation: true, ..Settings::default() }
+        Settings { name: resource.to_string().into(), ..Settings::default() }
     }
 
     /// Adds a source, which `attach` connects to the controller when that is built.
@@ -168,7 +164,26 @@ impl Settings {
         Related { factory, primary, namespaces: self.namespaces.as_ref() }
     }
 
-    pub(super) fn needs_operator_state(&self, factory: &FactoryCore) -> bool {
+    /// Panics if a controller that reconciles by key has declared children or a rollout. Only a `Reconciler` keeps
+    /// their data safe, and an error in the first reconcile would come after this release has replaced a working one.
+    pub(super) fn refuse_children_by_key(&self, has_rollout: bool) {
+        let declarations = [
+            (!self.child_kinds.is_empty(), "manages or manages_kind"),
+            (!self.readiness_rules.is_empty(), "ready_when"),
+            (has_rollout, "rollout"),
+        ];
+        for (is_declared, method) in declarations {
+            assert!(
+                !is_declared || self.policy.is_some(),
+                "controller {}: Controller::{method} needs Controller::reconcile; move the reconciler there, and keep \
+                 the field manager, the Lease and the finalizer's name. For objects that it writes with its own \
+                 calls, use Controller::owns",
+                self.name
+            );
+        }
+    }
+
+    fn needs_operator_state(&self, factory: &FactoryCore) -> bool {
         self.field_manager.is_some() || self.policy.is_some() || !self.reads.is_empty() || factory.records_runs
     }
 
@@ -184,7 +199,6 @@ impl Settings {
         self.resolve_timeouts();
         let workers = self.worker_count();
         let concurrency = self.adapts_concurrency().then(Concurrency::default);
-        let has_children = !self.child_kinds.is_empty();
         let event_source = Arc::clone(self.event_source.as_ref().or(self.field_manager.as_ref()).unwrap_or(&self.name));
 
         // This takes the policy, the field manager, the kinds and the reads out of `self`.
@@ -242,8 +256,6 @@ impl Settings {
             server: Arc::clone(&parent_cache.shared().server),
             deadline: self.deadline,
             watchdog: Signal::new(),
-            has_children,
-            connect: self.connect,
             supports_plan: self.supports_plan,
             plan: Arc::clone(&factory.plan),
             plan_progress: Mutex::default(),
@@ -275,7 +287,8 @@ impl Settings {
     /// Zero turns a timeout off, except that children always need `read_own_writes`.
     fn resolve_timeouts(&mut self) {
         self.deadline = self.deadline.filter(|deadline| !deadline.is_zero());
-        self.own_writes_timeout = self.own_writes_timeout.filter(|timeout| !timeout.is_zero());
+        let own_writes_timeout = self.own_writes_timeout.unwrap_or(OWN_WRITES_TIMEOUT);
+        self.own_writes_timeout = (!own_writes_timeout.is_zero()).then_some(own_writes_timeout);
         if !self.child_kinds.is_empty() {
             self.own_writes_timeout.get_or_insert(OWN_WRITES_TIMEOUT);
         }
@@ -302,7 +315,7 @@ impl Settings {
             tracks_writes: self.own_writes_timeout.is_some(),
             condition: factory.run_condition(),
             aborted: AtomicBool::new(false),
-            skipped_deletions: self.skips_deletions.then(|| resource.clone()),
+            skipped_deletions: operator.is_some_and(|state| state.rules.has_reconciler).then(|| resource.clone()),
             term: AtomicU64::new(0),
             rejoins: factory.rejoins,
             on_abort: Signal::new(),
@@ -322,9 +335,9 @@ impl Settings {
         if !self.needs_operator_state(factory) {
             return None;
         }
-        let mut rules = Rules::new(primary.scope().resource.clone(), self.policy.take(), self.writes_generation);
+        let mut rules = Rules::new(primary.scope().resource.clone(), self.policy.take());
         rules.lease = factory.installation_lease().get().cloned();
-        for kind in self.child_kinds.iter_mut().filter(|kind| rules.watches_claims_of(&kind.resource)) {
+        for kind in self.child_kinds.iter_mut().filter(|kind| is_stateful_set(&kind.resource)) {
             kind.claims = watch_claims(factory, &kind.cache);
         }
         Some(Arc::new(OperatorState {

@@ -188,7 +188,7 @@ pub mod projection {
 #[cfg(feature = "operator")]
 pub mod plan {
     pub use crate::operator::plan::{
-        Effect, Ending, ObjectName, Planner, mark_if_changed, restore_preconditions, restrict_status, restrict_warning,
+        Effect, ObjectName, Planner, mark_if_changed, restore_preconditions, restrict_status, restrict_warning,
     };
 }
 
@@ -210,7 +210,7 @@ pub mod reconcile {
 #[cfg(feature = "operator")]
 pub mod rollout {
     pub use crate::operator::rollout::{
-        CREATION_NOTE, Census, Gating, ParentCache, ROLLOUT_ANNOTATION, ROLLOUT_FIELDS, RolloutEnding, RolloutPhase,
+        CREATION_NOTE, Census, ParentCache, ROLLOUT_ANNOTATION, ROLLOUT_FIELDS, RolloutEnding, RolloutPhase,
         RolloutRules, RolloutState, Slots, is_restored_child_of, restored_index_query, restored_index_values,
     };
 }
@@ -218,7 +218,7 @@ pub mod rollout {
 /// A parent's status.
 #[cfg(feature = "operator")]
 pub mod status {
-    pub use crate::operator::status::{StatusReport, StatusUpdate, complete_definition, status_manager};
+    pub use crate::operator::status::{StatusReport, complete_definition, status_manager};
 }
 
 /// Updates from a type that lacks some fields.

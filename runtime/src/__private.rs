@@ -22,9 +22,6 @@ pub use crate::informers::handler::with_filter;
 pub use crate::informers::informer::condition::ConditionWait;
 pub use crate::informers::informer::wakeups::WakerGuard;
 pub use crate::informers::workqueue::enqueue::enqueuing_handler;
-#[cfg(feature = "main")]
-pub use clap::Args;
-pub use informer_core::__private::decode::Misfits;
 #[cfg(feature = "operator")]
 pub use operators::*;
 pub use serde_json::Value as Json;

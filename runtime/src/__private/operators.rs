@@ -1,9 +1,9 @@
 //! The plumbing of controllers, managers and operators.
 
 use crate::operators::controller::ControllerBuilder;
-pub use crate::operators::controller::calls::{apply_child, delete_children, may_roll_out, prune_children, set_status};
+pub use crate::operators::controller::calls::{apply_child, delete_children, may_roll_out, save_status};
 pub use crate::operators::controller::context::context_controller;
-pub use crate::operators::controller::context::{context_client, context_events, live_object, with_context_client};
+pub use crate::operators::controller::context::{context_client, context_events, with_context_client};
 pub use crate::operators::controller::failing_keys::{FailingKey, failing_keys, throttled_keys};
 pub use crate::operators::controller::fetch::fetch;
 pub use crate::operators::controller::reconciler::{Functions, UserFunction};
@@ -25,6 +25,8 @@ pub use crate::operators::program::{
     crds_with, manifests,
 };
 pub use crate::operators::reconcile::{Pending, SendRequest, run_blocking};
+#[cfg(feature = "main")]
+pub use clap::Args;
 pub use informer_core::__private::reconcile::Policy;
 
 /// Gives a controller the defaults of `informer-kube`.
@@ -38,14 +40,6 @@ pub fn with_policy<T: informer_core::Object + serde::Serialize>(
     policy: Policy,
 ) -> ControllerBuilder<T> {
     builder.with_policy(policy)
-}
-
-/// Gives a controller's rollout the adapter's client.
-pub fn connecting<T: informer_core::Object>(
-    builder: ControllerBuilder<T>,
-    connect: crate::operators::controller::rollout::Connect,
-) -> ControllerBuilder<T> {
-    builder.connecting(connect)
 }
 
 /// Makes the related kinds of a controller follow the namespaces of its `Operator`.

@@ -2,7 +2,7 @@
 
 use super::{ManagerCore, ManagerStep, POLL_INTERVAL};
 use crate::base::error::Error;
-use crate::base::sync::atomic::{AtomicBool, Ordering};
+use crate::base::sync::atomic::Ordering;
 use crate::base::sync::{Arc, deadline};
 use crate::client::api::plan_hook::PlanSwitch;
 use crate::informers::factory::FactoryCore;
@@ -143,14 +143,9 @@ impl Planning {
     }
 
     fn start(&mut self, main: &FactoryCore, round: Round) {
-        // A shard's controllers must not run before its factory knows that this is a plan.
-        let may_run = Arc::new(AtomicBool::new(false));
         for group in &self.groups {
-            let may_run = Arc::clone(&may_run);
-            self.shards.extend(group.start_all(Arc::new(move || may_run.load(Ordering::SeqCst))));
+            self.shards.extend(group.start_all(Arc::new(|| true)));
         }
-        for shard in &self.shards {}
-        may_run.store(true, Ordering::SeqCst);
         for factory in [main].into_iter().chain(self.shards.iter().map(|shard| shard.core())) {
             self.barriers.push(Barrier::new(factory, round));
             factory.wake_controllers();

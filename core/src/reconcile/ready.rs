@@ -1,7 +1,35 @@
-//! What a parent's `Ready` condition says. The functions here are pure.
+//! What a parent's `Ready` condition says, and when. The functions here are pure.
 //!
-//! The conclusion of a complete reconcile has the readiness of the children, from `readiness.rs`. No `Ready` is written
-//! for a deselected parent, or over that of another operator (`foreign.rs`).
+//! `Ready` is written when a reconcile ends, and when one on a thread passes its deadline. It stays as it is:
+//!
+//! - while a conflict or a lost response is retried, for 5 s at most, unless a claim is being deleted;
+//! - if `Controller::only` rejects the parent, or the condition is the cluster's or another operator's;
+//! - in the writes of `save_status`, and of an earlier reconcile's report.
+//!
+//! Otherwise the first row that applies decides. The last column says how it reaches [`decide_ready`].
+//!
+//! | When | Status | Reason | Input |
+//! |---|---|---|---|
+//! | The server has dropped a reported field, which the CRD lacks | False | `StatusFieldDropped` | the report |
+//! | A claim of a StatefulSet is being deleted | False | `ClaimDeleted` | `lost_data` |
+//! | A password is newer than its data, and the reconcile has not failed | False | `NewPassword` | `lost_data` |
+//! | A second installation keeps changing a child | False | `Contested` | `second_installation` |
+//! | The reconcile has failed, panicked or timed out; the parent does not decode; or the server rejects its status | False | `ReconcileFailed` | `conclusion` |
+//! | The reconciler has returned `End::paused` | Unknown | `Paused` | `conclusion` |
+//! | It has returned `End::waiting`, and does not wait for the rollout | False | the reconciler's | `conclusion` |
+//! | A child cannot be created, because the parent's namespace is being deleted | False | `NamespaceTerminating` | `conclusion` |
+//! | The parent's deletion waits for a child, or for another finalizer | False | `Terminating` | `conclusion` |
+//! | The rollout withholds an edit, an input or a repair | False | `AwaitingRollout`, `AwaitingRepair` or `Held` | `conclusion` |
+//! | A child has failed | False | the child's | `conclusion` |
+//! | A call about a child is unfinished, or nothing was applied or pruned | False | `NotApplied` | `conclusion` |
+//! | A child is in progress | False | `InProgress`, `PodProblem` or the child's | `conclusion` |
+//! | A child's namespace is being deleted; pruning has left a child; or a holder of a slot has no Pods | False | `NamespaceTerminating`, `LeftoverChild` or `RolloutStopped` | `conclusion` |
+//! | The reconciler has reported a `Ready` that is not true | the reconciler's | the reconciler's | the report |
+//! | `DataIntact` is false | True | that of `DataIntact` | `conclusion` |
+//! | Every child is ready | True | `Ready` | `conclusion` |
+//!
+//! The message can also name the cause of a Pod's problem, and the parents that block the rollout; see [`Details`]. A
+//! message that differs only in a child's progress, such as its count of ready Pods, is written after a delay.
 
 use super::rollout_reports::BLOCKED;
 use crate::object::Condition;
@@ -37,20 +65,7 @@ pub(super) struct Ready {
     pub(super) is_waiting: bool,
 }
 
-/// Decides `Ready`, whose type is `ready_type`. Returns `None` if it stays as it is.
-///
-/// This function only chooses among finished conditions. Their reasons and messages come from:
-///
-/// | Condition | Source |
-/// |---|---|
-/// | `lost_data` | `DataReport::of` |
-/// | `second_installation` | `ready_facts.rs` |
-/// | `conclusion` | `Conclusion::ready`, with the children's readiness from `readiness.rs` |
-/// | `StatusFieldDropped`, or the reconciler's own | `report` |
-///
-/// [`Details::add_to`] and `withhold_progress` adjust the conclusion's words first. `Begin::report_finalizers`,
-/// `Publish::not_written` and `WriteReport::overdue` pass a `conclusion` of their own. `FollowUp` does not call this
-/// function: it writes the progress that was withheld.
+/// Decides `Ready`, whose type is `ready_type`, by the module's table. Returns `None` if it stays as it is.
 pub(super) fn decide_ready(facts: &ReadyFacts, report: &StatusReport, ready_type: &str) -> Option<Ready> {
     let of_facts = facts.most_urgent()?.clone();
     // If the server has dropped a status field, `StatusFieldDropped` wins. It keeps the message of an unready fact.

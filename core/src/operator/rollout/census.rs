@@ -2,8 +2,9 @@
 
 use super::candidate::Candidate;
 use super::settings::RolloutRules;
+use super::slots::Slot;
 use super::state::{RolloutPhase, RolloutState};
-use super::trial::Blame;
+use super::trial::{Blame, Duty, Pods};
 use crate::object::{Key, Version};
 use crate::time::Duration;
 use alloc::collections::BTreeSet;
@@ -71,19 +72,19 @@ impl RolloutRules {
         let is_holder = self.is_holder(state);
         let is_progressing = state.phase == RolloutPhase::Progressing;
         let has_succeeded =
-            state.phase == RolloutPhase::Complete && state.target == self.revision() && trial.counts_as_success;
+            state.phase == RolloutPhase::Complete && state.target == self.revision() && trial.is_success();
         let roles = [
             (Role::Holder, is_holder),
             (Role::Blamed, is_holder && blame == Blame::Revision),
             (Role::Disrupted, is_holder && blame == Blame::Disruption),
             (Role::Doubtful, is_holder && blame == Blame::InDoubt),
             (Role::GoingBack, is_holder && blame == Blame::WithdrawnRevision),
-            (Role::Failed, is_progressing && trial.has_failed),
+            (Role::Failed, is_progressing && trial.setback.is_failure()),
             (Role::Canary, is_progressing && is_canary),
-            (Role::Spare, trial.is_spare),
+            (Role::Spare, trial.slot == Slot::Spare),
             (Role::Success, has_succeeded),
             (Role::Witness, has_succeeded && blame == Blame::Revision),
-            (Role::Sentinel, trial.is_sentinel && (has_succeeded || state.phase == RolloutPhase::Waiting)),
+            (Role::Sentinel, trial.duty == Duty::Sentinel && (has_succeeded || state.phase == RolloutPhase::Waiting)),
             (Role::Returning, is_returning),
         ];
         roles.into_iter().filter_map(|(role, applies)| applies.then_some(role)).collect()
@@ -100,9 +101,11 @@ impl RolloutRules {
         let Some(blame) = self.blame(state) else { return false };
         let trial = &state.notes.trial;
         match state.phase {
-            // A parent that is admitted for a rollback gets one of these flags, and a slot. One that is rolled back in
-            // the middle of a repair gets neither: its fault is older than the withdrawn revision, and may never end.
-            RolloutPhase::Repairing if blame == Blame::WithdrawnRevision => trial.counts_as_success || trial.had_pods,
+            // A parent that is admitted for a rollback has one of these two, and a slot. One that is rolled back in
+            // the middle of a repair has neither: its fault is older than the withdrawn revision, and may never end.
+            RolloutPhase::Repairing if blame == Blame::WithdrawnRevision => {
+                trial.is_success() || trial.pods == Pods::Required
+            }
             RolloutPhase::Progressing | RolloutPhase::Repairing => true,
             RolloutPhase::Complete | RolloutPhase::Waiting | RolloutPhase::Held | RolloutPhase::Released => false,
         }
@@ -111,7 +114,11 @@ impl RolloutRules {
     /// What a failure in this state is blamed on; `None` if the state says nothing about this revision.
     fn blame(&self, state: &RolloutState) -> Option<Blame> {
         let trial = &state.notes.trial;
-        (state.target == self.revision()).then_some(if trial.is_spare { Blame::Revision } else { trial.blame })
+        (state.target == self.revision()).then_some(if trial.slot == Slot::Spare {
+            Blame::Revision
+        } else {
+            trial.blame
+        })
     }
 }
 

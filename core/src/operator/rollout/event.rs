@@ -56,6 +56,10 @@ impl RolloutEnding {
         matches!(self, RolloutEnding::Complete { has_skipped: false, .. })
     }
 
+    pub(super) fn is_slot_unused(&self) -> bool {
+        matches!(self, RolloutEnding::Complete { is_slot_unused: true, .. })
+    }
+
     pub(super) fn is_failed(&self) -> bool {
         matches!(self, RolloutEnding::Complete { readiness, .. } if readiness.is_failed())
             || matches!(self, RolloutEnding::Failed)

@@ -52,7 +52,8 @@
 //! - `fields:KIND/NAME:COUNT`: The controller has owned this many fields of a child that waits. At most 16 children are
 //!   counted.
 
-use super::trial::{Blame, Trial};
+use super::slots::Slot;
+use super::trial::{Blame, Duty, Evidence, History, Pods, Setback, Trial};
 use crate::object::{Key, Resource};
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -137,10 +138,10 @@ impl Notes {
         for (name, flag) in notes.flags() {
             *flag = has(name);
         }
+        notes.trial = parse_trial(has);
         for (prefix, number) in notes.numbers() {
             *number = value(prefix).and_then(|digits| digits.parse().ok());
         }
-        notes.trial.blame = BLAMES.iter().find(|(name, _)| has(name)).map_or(Blame::InDoubt, |(_, blame)| *blame);
         notes.before = value(BEFORE).map(String::from);
         if let Some((id, NotedChild::Existed(hash))) = value(FIRST_REFUSED).and_then(parse_child) {
             notes.first_refused = Some(RefusedWrite { id: id.into(), hash: NonZeroU64::new(hash) });
@@ -158,6 +159,7 @@ impl Notes {
         for (name, flag) in self.flags() {
             words.extend(flag.then(|| name.into()));
         }
+        words.extend(trial_words(&self.trial).map(String::from));
         for (prefix, number) in self.numbers() {
             words.extend(number.map(|number| format!("{prefix}{number}")));
         }
@@ -175,18 +177,11 @@ impl Notes {
     }
 
     /// The stored word of each flag. The references are mutable so that reading and writing share this table.
-    fn flags(&mut self) -> [(&'static str, &mut bool); 10] {
+    fn flags(&mut self) -> [(&'static str, &mut bool); 3] {
         [
             ("failing", &mut self.was_failing),
             ("skipped", &mut self.has_skipped),
             ("inherited", &mut self.failed_in_earlier_slot),
-            ("running", &mut self.trial.had_pods),
-            ("relapsed", &mut self.trial.failed_after_success),
-            ("untouched", &mut self.trial.counts_as_success),
-            ("unsteady", &mut self.trial.crashed_before_turn),
-            ("spare", &mut self.trial.is_spare),
-            ("sentinel", &mut self.trial.is_sentinel),
-            ("failed", &mut self.trial.has_failed),
         ]
     }
 
@@ -204,6 +199,39 @@ impl Notes {
             self.children.insert(id.into(), noted);
         }
     }
+}
+
+/// Reads a trial, without its time of a crash. `has` is true for each word of the notes.
+fn parse_trial(has: impl Fn(&str) -> bool) -> Trial {
+    Trial {
+        blame: BLAMES.iter().find(|(name, _)| has(name)).map_or(Blame::InDoubt, |(_, blame)| *blame),
+        pods: Pods::required_if(has("running")),
+        evidence: if has("untouched") { Evidence::Success } else { Evidence::Inconclusive },
+        history: if has("unsteady") { History::Crashed } else { History::Steady },
+        slot: if has("spare") { Slot::Spare } else { Slot::Regular },
+        duty: if has("sentinel") { Duty::Sentinel } else { Duty::None },
+        setback: match (has("relapsed"), has("failed")) {
+            (false, false) => Setback::None,
+            (false, true) => Setback::Failed,
+            (true, false) => Setback::Relapsed,
+            (true, true) => Setback::RelapsedAndFailed,
+        },
+        crashed_at: None,
+    }
+}
+
+/// The words that [`parse_trial`] reads, except for that of the blame, which follows the numbers.
+fn trial_words(trial: &Trial) -> impl Iterator<Item = &'static str> {
+    let words = [
+        ("running", trial.pods == Pods::Required),
+        ("relapsed", trial.setback.is_relapse()),
+        ("untouched", trial.is_success()),
+        ("unsteady", trial.history == History::Crashed),
+        ("spare", trial.slot == Slot::Spare),
+        ("sentinel", trial.duty == Duty::Sentinel),
+        ("failed", trial.setback.is_failure()),
+    ];
+    words.into_iter().filter_map(|(word, applies)| applies.then_some(word))
 }
 
 /// Reads `KIND/NAME=HASH` or `KIND/NAME=*`. A word of a later release must not pass for either.

@@ -26,7 +26,7 @@ pub struct Setting<'a> {
     pub mode: ApplyMode,
     /// How often the child's informer has listed.
     pub lists: u64,
-    /// Whether the child has existed. `None` if the controller does not protect data, and so creates any child again.
+    /// Whether the child has existed. `None` leaves out the protection of data, as the pinned transcripts do.
     pub created: Option<Past>,
 }
 

@@ -2,23 +2,35 @@
 //!
 //! We state the image `db:1`, and a webhook has stored `mirror/db:1` when the Job was created. Our next apply would
 //! change that immutable field, although we have not changed it. So the body gets `mirror/db:1`.
+//!
+//! Three objects are walked side by side: what we have *stated*, the *live* object, and the object *as new*, which is
+//! what a dry run of its creation returns today. For each value that an apply replaces whole, the first row decides:
+//!
+//! | The live value | The body gets |
+//! |---|---|
+//! | is missing | ours |
+//! | equals the value as new, so the server makes it of ours | the live one |
+//! | is outside the immutable fields that we have left unchanged | ours |
+//! | is still owned by us, or only adds to ours; or admission changes our value today | the live one |
+//! | is any other, so another client has put it in place of ours | ours |
 
 use super::compare::includes;
 use super::draft::NOT_CONTENTS;
 use super::place::{Merge, Place};
 use crate::operator::fieldset::{FieldOwners, FieldSet, pair};
 use crate::operator::json::{is_leaf, items, managed_fields, members, text, union};
+use alloc::string::String;
 use alloc::vec::Vec;
-use serde_json::Value;
+use serde_json::{Map, Value};
 
 /// Returns `body` with the live value wherever ours differs from that without being a change.
 ///
-/// `new` is what the server makes of a new object, or null. `is_unchanged_immutable` says whether a path lies in an
-/// immutable field that we have not changed.
+/// `as_new` is null if no dry run has shown it. `is_unchanged_immutable` says whether a path lies in an immutable field
+/// that we have not changed.
 pub(super) fn with_live_values(
     body: &Value,
     live: &Value,
-    new: &Value,
+    as_new: &Value,
     manager: &str,
     is_unchanged_immutable: &dyn Fn(&[&str]) -> bool,
 ) -> Value {
@@ -26,61 +38,85 @@ pub(super) fn with_live_values(
     let all = union(managed_fields(live));
     // An object whose fields nobody owns has an empty set, which does not make it atomic.
     let all = if is_leaf(&all) { FieldSet::NONE } else { FieldSet(&all) };
-    Walk { path: Vec::new(), is_unchanged_immutable }.value(body, Place { at: owners.cursor(live), all }, new)
+    let root = Place { at: owners.cursor(live), all };
+    Rewriter { path: Vec::new(), is_unchanged_immutable }.value(body, root, as_new)
 }
 
-struct Walk<'a> {
+/// Copies a stated value. Each method takes that value, its place in the live object, and the value as new.
+struct Rewriter<'a> {
     /// The names of the fields and items that lead to the current value.
     path: Vec<&'a str>,
     is_unchanged_immutable: &'a dyn Fn(&[&str]) -> bool,
 }
 
-impl<'a> Walk<'a> {
-    fn value(&mut self, stated: &'a Value, place: Place<'_>, new: &Value) -> Value {
+impl<'a> Rewriter<'a> {
+    fn value(&mut self, stated: &'a Value, place: Place<'_>, as_new: &Value) -> Value {
         match place.merge_of(stated) {
-            Merge::Fields => members(stated)
-                .map(|(name, value)| (name.clone(), self.below(name, value, place.field(name), &new[name])))
-                .collect(),
-            Merge::Items(key_names) => {
-                let places = place.items();
-                let in_live = pair(items(stated), items(place.at.live), &key_names);
-                let in_new = pair(items(stated), items(new), &key_names);
-                let item = |(index, item): (usize, &'a Value)| {
-                    let Some(position) = in_live[index] else { return item.clone() };
-                    let new = in_new[index].map_or(&Value::Null, |position| &new[position]);
-                    self.below(text(&item["name"]), item, places[position].1, new)
-                };
-                items(stated).iter().enumerate().map(item).collect()
-            }
-            Merge::Replace if self.keeps_live_value(stated, place, new) => place.at.live.clone(),
+            Merge::Fields => self.fields(stated, place, as_new),
+            Merge::Items(key_names) => self.items(items(stated), place, items(as_new), &key_names),
+            Merge::Replace if self.keeps_live_value(stated, place, as_new) => place.at.live.clone(),
             Merge::Replace => stated.clone(),
         }
     }
 
-    fn below(&mut self, name: &'a str, stated: &'a Value, place: Place<'_>, new: &Value) -> Value {
+    fn fields(&mut self, stated: &'a Value, place: Place<'_>, as_new: &Value) -> Value {
+        let mut fields = Map::new();
+        for (name, value) in members(stated) {
+            fields.insert(name.clone(), self.below(name, value, place.field(name), &as_new[name]));
+        }
+        fields.into()
+    }
+
+    /// Items are matched by the fields `key_names`, and not by position: a webhook may have put a sidecar before our
+    /// container `db`, which is then item 0 as stated and item 1 in the other two lists.
+    fn items(&mut self, stated: &'a [Value], place: Place<'_>, as_new: &[Value], key_names: &[String]) -> Value {
+        let live_items = place.items();
+        let live_positions = pair(stated, items(place.at.live), key_names);
+        let new_positions = pair(stated, as_new, key_names);
+
+        let mut list = Vec::new();
+        for (index, item) in stated.iter().enumerate() {
+            // An item that the live list lacks has no live values to keep.
+            let Some(live_position) = live_positions[index] else {
+                list.push(item.clone());
+                continue;
+            };
+            let (_, live_item) = live_items[live_position];
+            let item_as_new = new_positions[index].map_or(&Value::Null, |position| &as_new[position]);
+            list.push(self.below(text(&item["name"]), item, live_item, item_as_new));
+        }
+        list.into()
+    }
+
+    /// Copies the field or item `name` of the current value.
+    fn below(&mut self, name: &'a str, stated: &'a Value, place: Place<'_>, as_new: &Value) -> Value {
         if self.path.is_empty() && NOT_CONTENTS.contains(&name) {
             return stated.clone();
         }
         self.path.push(name);
-        let value = self.value(stated, place, new);
+        let value = self.value(stated, place, as_new);
         self.path.pop();
         value
     }
 
-    fn keeps_live_value(&self, stated: &Value, place: Place<'_>, new: &Value) -> bool {
+    /// The module's table.
+    fn keeps_live_value(&self, stated: &Value, place: Place<'_>, as_new: &Value) -> bool {
         let live = place.at.live;
         if live.is_null() {
             return false;
         }
         // The server normalises, defaults or mutates our value to the live one.
-        if new == live {
+        if as_new == live {
             return true;
         }
-        // Admission would now store something else, but may have stored the live value earlier. Without one of these
-        // signs, another client has put it in place of ours.
+        if !(self.is_unchanged_immutable)(&self.path) {
+            return false;
+        }
+
+        // Admission stores something else today, but each of these suggests that it has stored the live value earlier.
         let is_still_ours = place.at.ours.owns_any();
-        let is_mutated_now = !new.is_null() && !includes(new, stated);
         let only_adds_to_ours = includes(live, stated);
-        (is_still_ours || is_mutated_now || only_adds_to_ours) && (self.is_unchanged_immutable)(&self.path)
+        let is_mutated_today = !as_new.is_null() && !includes(as_new, stated);
+        is_still_ours || only_adds_to_ours || is_mutated_today
     }
 }

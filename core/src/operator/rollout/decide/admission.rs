@@ -1,6 +1,12 @@
 //! Decides whether a write, a deletion or a call of `may_roll_out` may go ahead. The table has every way to get a slot.
 //! The first row that applies decides, and *at once* means even if no slot is free.
 //!
+//! - A *sentinel* is one of the first three parents to succeed, or one that has paused in its turn. Its Pods are
+//!   checked for restarts before others start, because a crash need not make a parent unready for long.
+//! - The revision is *proven* once a parent that was healthy and untouched has run it for the repair timeout.
+//! - A holder of a slot is *in doubt* if something other than the revision, such as an edit, may have broken it.
+//! - A holder is *overdue* once it has had its slot for the repair timeout.
+//!
 //! | The parent | Its call | Its slot |
 //! |---|---|---|
 //! | calls `may_roll_out`, skips a child after its turn, and is neither held nor edited | goes ahead | needs none |
@@ -27,7 +33,7 @@
 
 use super::baseline::{Baseline, Health};
 use super::{Blame, Case, ChildWrite, Decision, NotedChild, Notes, Position, Restarts, Role};
-use super::{RolloutEvent, RolloutPhase, SENTINELS, Slot, Trial};
+use super::{Pods, RolloutEvent, RolloutPhase, SENTINELS, Trial};
 use crate::operator::children::Alteration;
 
 impl Case<'_> {
@@ -77,7 +83,7 @@ impl Case<'_> {
         match self.slots.request(self.census, self.key, rank, may_take_spare) {
             None => self.wait(notes, event),
             Some(_) if are_pods_unread => self.read_pods_for_admission(),
-            Some(slot) => self.admit(phase, Trial { is_spare: slot == Slot::Spare, ..trial }),
+            Some(slot) => self.admit(phase, Trial { slot, ..trial }),
         }
     }
 
@@ -101,9 +107,11 @@ impl Case<'_> {
         let mut trial = self.continued_trial(phase);
         if self.parent.has_pending_edit() || !self.parent.changed_inputs.is_empty() {
             trial.touch();
-            // An edit that stops its Pods must not pass for a success. With `had_pods`, it then keeps its slot.
+            // An edit that stops its Pods must not pass for a success. The parent then keeps its slot.
             let is_upgrading = phase == RolloutPhase::Progressing && trial.blame != Blame::WithdrawnRevision;
-            trial.had_pods |= is_upgrading && self.parent.has_pods();
+            if is_upgrading && self.parent.has_pods() {
+                trial.pods = Pods::Required;
+            }
         }
         self.admit(phase, trial)
     }
@@ -111,7 +119,7 @@ impl Case<'_> {
     /// The trial of a parent that goes on in `phase` without a new slot.
     pub(super) fn continued_trial(&self, phase: RolloutPhase) -> Trial {
         if matches!(self.position, Position::Reverting(_)) {
-            return Trial { blame: Blame::WithdrawnRevision, ..Trial::default() };
+            return Trial::going_back();
         }
         if self.parent.phase() == Some(phase) { self.trial_of_this_revision() } else { Trial::default() }
     }

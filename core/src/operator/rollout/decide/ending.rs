@@ -1,7 +1,7 @@
 //! Decides what the end of a reconcile means for its parent. `relapse` has the rules for a parent whose turn is past,
 //! and `turn_end` those for one that is in its turn. Any other completes if nothing has needed a slot, and else waits.
 
-use super::{Case, Decision, Notes, Position, RolloutEnding, RolloutPhase};
+use super::{Case, Decision, Duty, Notes, Position, RolloutEnding, RolloutPhase};
 
 impl Case<'_> {
     pub(super) fn end(&self, ending: &RolloutEnding) -> Decision {
@@ -25,7 +25,7 @@ impl Case<'_> {
             self.parent.has_workload() && self.parent.children.iter().all(|it| it.is_applied || !it.is_workload);
         if self.parent.is_held() {
             self.enter(RolloutPhase::Held, notes)
-        } else if self.is_paused_by_reconciler(ending) && self.trial_of_this_revision().is_sentinel {
+        } else if self.is_paused_by_reconciler(ending) && self.trial_of_this_revision().duty == Duty::Sentinel {
             self.end_paused_after_turn(notes)
         } else if notes.failed_in_earlier_slot && (ending.has_applied_all() || has_applied_workloads) {
             // Its workloads need no change, but it has to show that it works before it completes.

@@ -16,7 +16,7 @@ use super::notes::{NotedChild, Notes, RefusedWrite, can_store};
 use super::settings::RolloutRules;
 use super::slots::{Rank, Slot, Slots};
 use super::state::{RolloutPhase, RolloutState, UNKNOWN_REVISION};
-use super::trial::{Blame, Trial};
+use super::trial::{Blame, Duty, Evidence, History, Pods, Setback, Trial};
 use super::{Candidate, ChildWrite, Decision, Restarts, RolloutEnding, RolloutEvent, StoredChild};
 use crate::object::Key;
 use crate::operator::releases;

@@ -47,11 +47,10 @@ impl Case<'_> {
         let is_ready = self.was_ready_before_revision(notes);
         notes.unready_since = (!is_ready).then(|| self.known_unready_since().unwrap_or(self.census.now.as_secs()));
 
-        let Trial { blame, crashed_before_turn, failed_after_success, .. } = stored.trial;
-        let earlier_trial = Trial { blame, crashed_before_turn, failed_after_success, ..Trial::default() };
         let had_slot = self.parent.phase() == Some(RolloutPhase::Progressing) || stored.failed_in_earlier_slot;
-        notes.failed_in_earlier_slot = had_slot && (failed_after_success || !is_ready || notes.was_failing);
-        notes.trial = if notes.failed_in_earlier_slot { earlier_trial } else { Trial::default() };
+        notes.failed_in_earlier_slot =
+            had_slot && (stored.trial.setback.is_relapse() || !is_ready || notes.was_failing);
+        notes.trial = if notes.failed_in_earlier_slot { stored.trial.inherited() } else { Trial::default() };
     }
 
     /// `Ready` is also false while a change is withheld, so its time says nothing in a wait or before an admission.

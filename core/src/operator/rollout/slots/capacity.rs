@@ -40,8 +40,9 @@ pub(super) struct Waiter {
     pub(super) may_take_spare: bool,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(in crate::operator::rollout) enum Slot {
+    #[default]
     Regular,
     /// The one slot beyond the limit, in which a healthy parent shows whether the revision works.
     Spare,

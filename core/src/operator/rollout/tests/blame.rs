@@ -39,9 +39,9 @@ fn restart_for_a_changed_input_is_no_relapse() {
 
 #[test]
 fn relapse_narrows_the_limit_unless_it_looks_like_an_eviction_in_a_proven_rollout() {
-    assert!(completed().trial_after(complete(false)).has_failed);
-    assert!(completed().proven().trial_after(FAILED).has_failed);
-    assert!(!completed().proven().trial_after(complete(false)).has_failed);
+    assert!(completed().trial_after(complete(false)).setback.is_failure());
+    assert!(completed().proven().trial_after(FAILED).setback.is_failure());
+    assert!(!completed().proven().trial_after(complete(false)).setback.is_failure());
 }
 
 #[test]
@@ -74,7 +74,7 @@ fn edit_that_prunes_the_workload_frees_the_slot_and_is_no_success() {
     case.edit();
     case.decide(RolloutEvent::Prune);
     assert_eq!(case.phase_after(complete(true)), RolloutPhase::Complete);
-    assert!(!case.state().notes.trial.counts_as_success);
+    assert!(!case.state().notes.trial.is_success());
 }
 
 fn behind_a_doubtful_holder() -> Fixture {
@@ -85,7 +85,7 @@ fn behind_a_doubtful_holder() -> Fixture {
 
 #[test]
 fn spare_slot_is_for_a_parent_with_pods_while_the_revision_is_unproven() {
-    assert!(behind_a_doubtful_holder().trial_after(change()).is_spare);
+    assert_eq!(behind_a_doubtful_holder().trial_after(change()).slot, Slot::Spare);
     assert!(!behind_a_doubtful_holder().proven().without_free_slot().decide(change()).is_allowed);
     let mut case = behind_a_doubtful_holder();
     case.children[0].has_pods = false;

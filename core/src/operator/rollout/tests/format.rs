@@ -38,7 +38,7 @@ fn notes_format_is_stable() {
     let notes = Notes {
         was_failing: true,
         has_skipped: true,
-        trial: Trial { had_pods: true, failed_after_success: true, ..Trial::default() },
+        trial: Trial { pods: Pods::Required, setback: Setback::Relapsed, ..Trial::default() },
         first_refused: Some(RefusedWrite { id: "StatefulSet/db".into(), hash: core::num::NonZeroU64::new(255) }),
         children: [("ConfigMap/db".into(), NotedChild::UpToDate), ("Role/a=b:c".into(), NotedChild::Existed(10))]
             .into(),
@@ -67,11 +67,11 @@ fn notes_that_2aa2b9c_does_not_know_are_stable() {
         );
         let trial = Trial {
             blame,
-            counts_as_success: true,
-            crashed_before_turn: true,
-            is_spare: true,
-            is_sentinel: true,
-            has_failed: true,
+            evidence: Evidence::Success,
+            history: History::Crashed,
+            slot: Slot::Spare,
+            duty: Duty::Sentinel,
+            setback: Setback::Failed,
             crashed_at: Some(7),
             ..Trial::default()
         };
@@ -91,11 +91,21 @@ fn notes_that_2aa2b9c_does_not_know_are_stable() {
 }
 
 #[test]
+fn trial_keeps_every_combination_of_its_words() {
+    let words = ["running", "relapsed", "untouched", "unsteady", "spare", "sentinel", "failed"];
+    for set in 1..1 << words.len() {
+        let chosen = words.iter().enumerate().filter(|(index, _)| set & (1 << index) != 0).map(|(_, word)| *word);
+        let message = format!("1 v2 {}", Vec::from_iter(chosen).join(" "));
+        assert_eq!(Notes::parse(&message, "v2").message("v2"), Some(message));
+    }
+}
+
+#[test]
 fn success_ends_with_an_edit_that_2aa2b9c_has_applied() {
     let mut case = completed();
-    assert!(case.state().notes.trial.counts_as_success);
+    assert!(case.state().notes.trial.is_success());
     case.parent["status"]["conditions"][0]["observedGeneration"] = 2.into();
-    assert!(!case.state().notes.trial.counts_as_success);
+    assert!(!case.state().notes.trial.is_success());
 }
 
 #[test]

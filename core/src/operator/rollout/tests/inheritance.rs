@@ -33,7 +33,7 @@ fn crashes_of_the_last_release_are_no_excuse_for_the_next() {
     let mut case = victim().at("v3");
     case.last_restart = Some(case.now);
     let trial = case.trial_after(change());
-    assert!(trial.blame == Blame::Revision && !trial.crashed_before_turn);
+    assert!(trial.blame == Blame::Revision && trial.history == History::Steady);
     assert_eq!(case.state().phase, RolloutPhase::Progressing);
 }
 

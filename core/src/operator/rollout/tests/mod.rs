@@ -13,7 +13,8 @@ mod stuck_pod;
 mod withheld;
 
 use super::notes::{NotedChild, Notes, RefusedWrite};
-use super::trial::{Blame, Trial};
+use super::slots::Slot;
+use super::trial::{Blame, Duty, Evidence, History, Pods, Setback, Trial};
 use super::*;
 use crate::object::{Key, Resource, Version};
 use crate::operator::children::Alteration;

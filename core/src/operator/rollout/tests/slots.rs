@@ -161,12 +161,12 @@ fn work_of_a_waiting_decision_and_of_wake_does_not_grow_with_the_fleet() {
 
 #[test]
 fn parent_with_a_reservation_gets_the_same_slot_again() {
-    for is_spare in [false, true] {
+    for slot in [Slot::Regular, Slot::Spare] {
         let mut case = outdated().without_free_slot();
-        let notes = Trial { is_spare, ..Trial::default() }.into();
+        let notes = Trial { slot, ..Trial::default() }.into();
         let admission = RolloutState { notes, ..state(RolloutPhase::Progressing, "v1") };
         case.slots.reserve(&case.rules, &case.key, &case.candidate(), &admission);
         assert!(case.decide(change()).takes_slot);
-        assert_eq!(case.state().notes.trial.is_spare, is_spare);
+        assert_eq!(case.state().notes.trial.slot, slot);
     }
 }

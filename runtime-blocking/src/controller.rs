@@ -293,3 +293,73 @@ impl fmt::Debug for RunningController {
         write!(f, "controller with {} threads, {:?}", self.workers.wait_group.count(), self.counts())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use crate::objects::Version;
+    use crate::sources::{FedSpec, Feeder};
+    use crate::{ContextExt, Controller, DynamicObject, Factory, Informer, Obj, Object, Outcome, Resource};
+    use informer_core::controller::{Readiness, Rollout};
+    use serde_json::json;
+    use std::time::Duration;
+
+    const SITES: Resource = Resource::namespaced("example.com", "v1", "sites", "Site");
+    const SECRETS: Resource = Resource::namespaced("", "v1", "secrets", "Secret");
+
+    fn fed(factory: &Factory, resource: Resource) -> (Informer<DynamicObject>, Feeder<DynamicObject>) {
+        factory.fed(FedSpec::of(resource)).unwrap()
+    }
+
+    fn start_by_key(declare: fn(Controller<DynamicObject>, &Informer<DynamicObject>) -> Controller<DynamicObject>) {
+        let factory = Factory::offline();
+        let sites = Controller::new(fed(&factory, SITES).0).field_manager("sites");
+        declare(sites, &fed(&factory, SECRETS).0).start(|_, _| Ok(Outcome::done()));
+    }
+
+    #[test]
+    #[should_panic(expected = "Controller::manages or manages_kind needs Controller::reconcile; move the reconciler")]
+    fn start_by_key_refuses_children() {
+        start_by_key(|sites, secrets| sites.manages(secrets));
+    }
+
+    #[test]
+    #[should_panic(expected = "Controller::ready_when needs Controller::reconcile")]
+    fn start_by_key_refuses_a_readiness_rule() {
+        start_by_key(|sites, _| sites.ready_when(SECRETS, |_| Readiness::ready()));
+    }
+
+    #[test]
+    #[should_panic(expected = "Controller::rollout needs Controller::reconcile")]
+    fn start_by_key_refuses_a_rollout() {
+        start_by_key(|sites, _| sites.rollout(Rollout::new("v1")));
+    }
+
+    #[test]
+    fn controller_by_key_with_owns_runs_but_has_no_children_or_status() {
+        let factory = Factory::offline();
+        let (sites, site_feeder) = fed(&factory, SITES);
+        let (secrets, secret_feeder) = fed(&factory, SECRETS);
+        let (sender, results) = std::sync::mpsc::channel();
+        Controller::new(sites).field_manager("sites").owns(&secrets).start(move |key, cx| {
+            let site = cx.get(&key).unwrap();
+            let secret = json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "password"}});
+            sender.send([
+                cx.apply_child(&site, secret).map(drop),
+                cx.delete_children(&site),
+                cx.may_roll_out(&site).map(drop),
+                cx.save_status(&site).map(drop),
+            ])?;
+            Ok(Outcome::done())
+        });
+        factory.start();
+
+        let site = json!({"metadata": {"namespace": "web", "name": "shop", "uid": "u", "resourceVersion": "1"}});
+        let site = DynamicObject::decode(site.to_string().as_bytes(), &SITES).unwrap();
+        site_feeder.list([Obj::of(site).unwrap()], Version::new("1")).unwrap();
+        secret_feeder.list([], Version::new("1")).unwrap();
+        for result in results.recv_timeout(Duration::from_secs(60)).unwrap() {
+            let error = result.unwrap_err().to_string();
+            assert!(error.contains("was not started with Controller::reconcile"), "{error}");
+        }
+    }
+}

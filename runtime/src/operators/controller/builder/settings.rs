@@ -428,3 +428,18 @@ fn attach_sources(core: &Arc<ControllerCore>, planned: Vec<PlannedSource>) -> Ve
     *core.sources.lock() = SourceMonitor::new(sources, auxiliary);
     loops
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn read_own_writes_is_on_for_a_controller_by_key_unless_it_is_zero() {
+        let minute = Some(Duration::from_secs(60));
+        for (stated, expected) in [(None, Some(OWN_WRITES_TIMEOUT)), (minute, minute), (Some(Duration::ZERO), None)] {
+            let mut settings = Settings { own_writes_timeout: stated, ..Settings::default() };
+            settings.resolve_timeouts();
+            assert_eq!(settings.own_writes_timeout, expected);
+        }
+    }
+}

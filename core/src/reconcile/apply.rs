@@ -17,7 +17,7 @@ use super::child_call::{NAME_POLL_INTERVAL, register_child, watch};
 use super::claims::GuardClaims;
 use super::failure::Failure;
 use super::io::{ChildEffect, Limitation, Notice};
-use super::machine::{Machine, Outcome, Procedure};
+use super::machine::{Machine, Procedure, StepResult};
 use super::passwords::annotate_generated_secret;
 use super::rollout::AskRollout;
 use super::rollout_reports::warn_of_unstaged_change;
@@ -346,7 +346,7 @@ impl<'a> ApplyChild<'a> {
 impl Procedure for ApplyChild<'_> {
     type Output = Arc<ChildState>;
 
-    fn advance(&mut self, machine: &mut Machine<'_>) -> Outcome<Self::Output> {
+    fn advance(&mut self, machine: &mut Machine<'_>) -> StepResult<Self::Output> {
         loop {
             self.state = match &mut self.state {
                 State::Starting => {

@@ -11,7 +11,7 @@
 use super::caches::Cached;
 use super::failure::{ErrorClass, Failure};
 use super::io::{Notice, Request, dynamic};
-use super::machine::{Machine, Outcome, Procedure};
+use super::machine::{Machine, Procedure, StepResult};
 use super::report::WriteReport;
 use super::rollout::creation_note;
 use super::task::Task;
@@ -223,7 +223,7 @@ impl<'a> Begin<'a> {
 impl Procedure for Begin<'_> {
     type Output = Option<Begun>;
 
-    fn advance(&mut self, machine: &mut Machine<'_>) -> Outcome<Option<Begun>> {
+    fn advance(&mut self, machine: &mut Machine<'_>) -> StepResult<Option<Begun>> {
         let parent = machine.parent;
         loop {
             self.state = match &mut self.state {

@@ -7,7 +7,7 @@
 use super::caches::ChildRef;
 use super::failure::Failure;
 use super::io::Request;
-use super::machine::{Machine, Outcome, Procedure};
+use super::machine::{Machine, Procedure, StepResult};
 use super::reads::Reads;
 use super::volumes::{RECHECK_INTERVAL, protecting_cache};
 use crate::operator::volumes::{CLAIMS, Claim, ClaimUse, claims_of, rescue};
@@ -58,7 +58,7 @@ impl GuardClaims {
 impl Procedure for GuardClaims {
     type Output = ();
 
-    fn advance(&mut self, machine: &mut Machine<'_>) -> Outcome<()> {
+    fn advance(&mut self, machine: &mut Machine<'_>) -> StepResult<()> {
         while let Some((usage, items)) = ready!(self.unread.next(machine, list_by_name, Machine::items_if_permitted))? {
             let Some(items) = items else { break };
             if let Some(claim) = items.first().and_then(Claim::read) {

@@ -12,7 +12,7 @@ use super::after_cleanup::after_cleanup;
 use super::conclusion::add_failure;
 use super::failure::Failure;
 use super::io::{Notice, Request};
-use super::machine::{Machine, Outcome, Procedure};
+use super::machine::{Machine, Procedure, StepResult};
 use super::prune::Prune;
 use crate::controller::ending::{AfterCleanup, Conclusion};
 use crate::object::{DynamicObject, Obj};
@@ -63,7 +63,7 @@ impl EndCleanup {
     }
 
     /// A failure of tearing down changes `conclusion`.
-    pub(super) fn advance(&mut self, machine: &mut Machine<'_>, conclusion: &mut Conclusion) -> Outcome<CleanupEnd> {
+    pub(super) fn advance(&mut self, machine: &mut Machine<'_>, conclusion: &mut Conclusion) -> StepResult<CleanupEnd> {
         loop {
             self.state = match &mut self.state {
                 State::TearingDown(prune) => {

@@ -16,7 +16,7 @@ use super::data_report::needs_stored_record;
 use super::diagnose::Diagnose;
 use super::failure::Failure;
 use super::io::{Notice, Request};
-use super::machine::{Machine, Outcome, Procedure};
+use super::machine::{Machine, Procedure, StepResult};
 use super::prune::{NOT_REACHED_ADVICE, Prune, is_partial_failure};
 use super::publish::Publish;
 use super::recreate::RecreateChildren;
@@ -105,7 +105,7 @@ impl<'a> Conclude<'a> {
 impl Procedure for Conclude<'_> {
     type Output = Verdict;
 
-    fn advance(&mut self, machine: &mut Machine<'_>) -> Outcome<Verdict> {
+    fn advance(&mut self, machine: &mut Machine<'_>) -> StepResult<Verdict> {
         loop {
             self.state = match &mut self.state {
                 State::EndingCleanup(cleanup) => match ready!(cleanup.advance(machine, &mut self.conclusion))? {

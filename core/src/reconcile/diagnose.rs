@@ -5,7 +5,7 @@
 
 use super::caches::{Cached, ChildContent, ChildRef, ChildState};
 use super::io::{Notice, Request};
-use super::machine::{Machine, Outcome, Procedure};
+use super::machine::{Machine, Procedure, StepResult};
 use super::memory::ParentMemory;
 use super::ready::pod_problem_in;
 use super::volumes::Volumes;
@@ -85,7 +85,7 @@ impl Diagnose {
 impl Procedure for Diagnose {
     type Output = Option<String>;
 
-    fn advance(&mut self, machine: &mut Machine<'_>) -> Outcome<Option<String>> {
+    fn advance(&mut self, machine: &mut Machine<'_>) -> StepResult<Option<String>> {
         while let Some(child) = self.unready.front() {
             self.state = match self.state {
                 State::Idle => {
@@ -192,7 +192,7 @@ pub(super) fn due_request(machine: &mut Machine<'_>, child: &ChildState, timer: 
 }
 
 /// Takes the response to a [`due_request`]. A list that has failed leaves the cause as it is.
-pub(super) fn read_list(machine: &mut Machine<'_>, child: &ChildState) -> Outcome<()> {
+pub(super) fn read_list(machine: &mut Machine<'_>, child: &ChildState) -> StepResult<()> {
     let Machine { caches, clocks, .. } = *machine;
     let response = ready!(machine.items_if_permitted());
     let object = child.object()?;

@@ -10,7 +10,7 @@
 use super::caches::{Cached, ChildRef, ChildState};
 use super::diagnose::{due_request, inquiry, is_known, read_list};
 use super::io::Notice;
-use super::machine::{Machine, Outcome, Procedure};
+use super::machine::{Machine, Procedure, StepResult};
 use super::status::WriteStatus;
 use crate::operator::status::{ProgressDelay, StatusReport};
 use crate::time::Duration;
@@ -78,7 +78,7 @@ impl<'a> FollowUp<'a> {
 impl Procedure for FollowUp<'_> {
     type Output = ();
 
-    fn advance(&mut self, machine: &mut Machine<'_>) -> Outcome<()> {
+    fn advance(&mut self, machine: &mut Machine<'_>) -> StepResult<()> {
         loop {
             self.state = match &mut self.state {
                 State::Idle => self.next(machine),

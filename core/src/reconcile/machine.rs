@@ -41,7 +41,7 @@ use serde_json::Value;
 pub(super) const MAX_CONFLICTS: u32 = 4;
 
 /// A result, or `Pending` while a response is awaited.
-pub(super) type Outcome<T> = Poll<Result<T, Failure>>;
+pub(super) type StepResult<T> = Poll<Result<T, Failure>>;
 
 /// One call of a reconciler, or a part of one. Each of its states awaits one response, or the result of another
 /// procedure.
@@ -52,14 +52,14 @@ pub trait Procedure {
     const IS_ESSENTIAL: bool = true;
 
     /// Goes from state to state, until it has a result or has sent a request.
-    fn advance(&mut self, machine: &mut Machine<'_>) -> Outcome<Self::Output>;
+    fn advance(&mut self, machine: &mut Machine<'_>) -> StepResult<Self::Output>;
 }
 
 /// A procedure that may have nothing to do.
 impl<P: Procedure<Output: Default>> Procedure for Option<P> {
     type Output = P::Output;
 
-    fn advance(&mut self, machine: &mut Machine<'_>) -> Outcome<P::Output> {
+    fn advance(&mut self, machine: &mut Machine<'_>) -> StepResult<P::Output> {
         self.as_mut().map_or_else(|| Poll::Ready(Ok(P::Output::default())), |procedure| procedure.advance(machine))
     }
 }
@@ -184,22 +184,22 @@ impl Machine<'_> {
 impl Machine<'_> {
     /// Waits for the request, and discards the body of its response. It succeeds at once if none was sent, so a state
     /// whose request is optional can be entered either way.
-    pub(super) fn completion(&mut self) -> Outcome<()> {
+    pub(super) fn completion(&mut self) -> StepResult<()> {
         self.response().map_ok(drop)
     }
 
     /// The body of the response. It is empty if no request was sent.
-    pub(super) fn response(&mut self) -> Outcome<Vec<u8>> {
+    pub(super) fn response(&mut self) -> StepResult<Vec<u8>> {
         if self.request.is_some() { Poll::Pending } else { Poll::Ready(self.response.take().unwrap_or(Ok(Vec::new()))) }
     }
 
     /// The object in the response.
-    pub(super) fn object(&mut self) -> Outcome<Value> {
+    pub(super) fn object(&mut self) -> StepResult<Value> {
         Poll::Ready(decode_masked(&ready!(self.response())?, FieldMask::ALL))
     }
 
     /// The list in the response, or `None` if an optional permission is missing. The manager warns about that.
-    pub(super) fn list_if_permitted(&mut self) -> Outcome<Option<Value>> {
+    pub(super) fn list_if_permitted(&mut self) -> StepResult<Option<Value>> {
         Poll::Ready(match ready!(self.object()) {
             Err(failure) if failure.is_forbidden() => Ok(None),
             result => result.map(Some),
@@ -207,17 +207,17 @@ impl Machine<'_> {
     }
 
     /// The items of [`list_if_permitted`](Self::list_if_permitted).
-    pub(super) fn items_if_permitted(&mut self) -> Outcome<Option<Vec<Value>>> {
+    pub(super) fn items_if_permitted(&mut self) -> StepResult<Option<Vec<Value>>> {
         self.list_if_permitted().map_ok(|list| list.map(into_items))
     }
 
     /// The object in the response, or `None` if there is none with this uid.
-    pub(super) fn object_with_uid(&mut self, uid: &str) -> Outcome<Option<Value>> {
+    pub(super) fn object_with_uid(&mut self, uid: &str) -> StepResult<Option<Value>> {
         self.object_if_found().map_ok(|found| found.filter(|object| metadata(object).has_uid(uid)))
     }
 
     /// The object in the response, or `None` after a 404.
-    pub(super) fn object_if_found(&mut self) -> Outcome<Option<Value>> {
+    pub(super) fn object_if_found(&mut self) -> StepResult<Option<Value>> {
         Poll::Ready(match ready!(self.object()) {
             Err(failure) if failure.is(ErrorClass::NotFound) => Ok(None),
             result => result.map(Some),
@@ -225,12 +225,12 @@ impl Machine<'_> {
     }
 
     /// The response to [`Request::ReadParent`], or `None` if the parent is gone.
-    pub(super) fn stored_parent(&mut self) -> Outcome<Option<Value>> {
+    pub(super) fn stored_parent(&mut self) -> StepResult<Option<Value>> {
         self.object_with_uid(&self.parent.reference.uid)
     }
 
     /// Checks the response to [`Request::GetParent`] against the parent that the reconciler has seen.
-    pub(super) fn confirmed_parent(&mut self) -> Outcome<ConfirmedParent> {
+    pub(super) fn confirmed_parent(&mut self) -> StepResult<ConfirmedParent> {
         let live = ready!(self.stored_parent())?;
         Poll::Ready(live.and_then(|live| self.parent.confirm(&live)).ok_or_else(|| self.parent_changed()))
     }

@@ -1,7 +1,7 @@
 //! [`MayRollOut`]: one call of `may_roll_out`.
 
 use super::failure::Failure;
-use super::machine::{Machine, Outcome, Procedure};
+use super::machine::{Machine, Procedure, StepResult};
 use super::rollout::{AskRollout, Clearance, join_rollout};
 use crate::operator::rollout::RolloutEvent;
 use core::task::{Poll, ready};
@@ -26,7 +26,7 @@ impl MayRollOut {
 impl Procedure for MayRollOut {
     type Output = bool;
 
-    fn advance(&mut self, machine: &mut Machine<'_>) -> Outcome<bool> {
+    fn advance(&mut self, machine: &mut Machine<'_>) -> StepResult<bool> {
         loop {
             self.0 = match &mut self.0 {
                 State::ReadingSchemas => {

@@ -1,6 +1,6 @@
 //! [`WarnOfMisfit`]: records an Event about a stored value that does not fit its type, where no `Ready` shows it.
 
-use super::machine::{Machine, Outcome, Procedure};
+use super::machine::{Machine, Procedure, StepResult};
 use crate::object::DecodeError;
 use crate::operator::readiness::RECONCILE_FAILED;
 use alloc::format;
@@ -26,7 +26,7 @@ impl WarnOfMisfit {
 impl Procedure for WarnOfMisfit {
     type Output = ();
 
-    fn advance(&mut self, machine: &mut Machine<'_>) -> Outcome<()> {
+    fn advance(&mut self, machine: &mut Machine<'_>) -> StepResult<()> {
         machine.completion()
     }
 }

@@ -11,7 +11,7 @@
 use super::caches::Cached;
 use super::data_report::DataReport;
 use super::failure::{ErrorClass, Failure};
-use super::machine::{Machine, Outcome, Procedure};
+use super::machine::{Machine, Procedure, StepResult};
 use super::ready_facts::ready_facts;
 use super::report::WriteReport;
 use super::status_memory::ReadyOwner;
@@ -132,7 +132,7 @@ impl<'a> Publish<'a> {
 impl Procedure for Publish<'_> {
     type Output = Verdict;
 
-    fn advance(&mut self, machine: &mut Machine<'_>) -> Outcome<Verdict> {
+    fn advance(&mut self, machine: &mut Machine<'_>) -> StepResult<Verdict> {
         loop {
             self.state = match &mut self.state {
                 State::Writing(write) => match ready!(write.advance(machine)) {

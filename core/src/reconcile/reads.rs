@@ -1,7 +1,7 @@
 //! [`Reads`]: sends one request for each item of a list, one after the other.
 
 use super::io::Request;
-use super::machine::{Machine, Outcome};
+use super::machine::{Machine, StepResult};
 use alloc::vec::Vec;
 use core::task::{Poll, ready};
 
@@ -39,8 +39,8 @@ impl<T> Reads<T> {
         &mut self,
         machine: &mut Machine<'a>,
         request: impl FnOnce(&T) -> Request,
-        decode: impl FnOnce(&mut Machine<'a>) -> Outcome<R>,
-    ) -> Outcome<Option<(T, R)>> {
+        decode: impl FnOnce(&mut Machine<'a>) -> StepResult<R>,
+    ) -> StepResult<Option<(T, R)>> {
         let Some(item) = self.items.last() else { return Poll::Ready(Ok(None)) };
         if !self.is_sent {
             machine.send(request(item), ());

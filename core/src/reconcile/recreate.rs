@@ -5,7 +5,7 @@
 use super::caches::ChildRef;
 use super::failure::{ErrorClass, Failure};
 use super::io::{ChildEffect, Request};
-use super::machine::{Machine, Outcome, Procedure};
+use super::machine::{Machine, Procedure, StepResult};
 use crate::operator::children::{ApplyRequest, PatchFormat, Purpose, restoration};
 use crate::operator::rollout::child_id;
 use alloc::collections::VecDeque;
@@ -44,7 +44,7 @@ impl RecreateChildren {
 impl Procedure for RecreateChildren {
     type Output = ();
 
-    fn advance(&mut self, machine: &mut Machine<'_>) -> Outcome<()> {
+    fn advance(&mut self, machine: &mut Machine<'_>) -> StepResult<()> {
         while let Some((id, body)) = self.bodies.front_mut() {
             self.state = match self.state {
                 State::Idle => machine.send(Request::GetParent, State::ConfirmingParent),

@@ -7,7 +7,7 @@
 use super::caches::{Cached, ChildRef};
 use super::failure::Failure;
 use super::inputs::input_record;
-use super::machine::{Machine, Outcome, Procedure};
+use super::machine::{Machine, Procedure, StepResult};
 use super::ready::{ReadyFacts, decide_ready};
 use super::status::WriteStatus;
 use crate::controller::Verdict;
@@ -108,7 +108,7 @@ impl Procedure for WriteReport<'_> {
     type Output = bool;
     const IS_ESSENTIAL: bool = false;
 
-    fn advance(&mut self, machine: &mut Machine<'_>) -> Outcome<bool> {
+    fn advance(&mut self, machine: &mut Machine<'_>) -> StepResult<bool> {
         loop {
             if self.write.is_none() {
                 self.write = self.start(machine)?;

@@ -3,7 +3,7 @@
 use super::caches::FleetCache;
 use super::failure::Failure;
 use super::io::Request;
-use super::machine::{Machine, Outcome, Procedure};
+use super::machine::{Machine, Procedure, StepResult};
 use super::reads::Reads;
 use crate::object::Key;
 use crate::operator::children::pod_selector;
@@ -52,7 +52,7 @@ impl ReadRestarts {
 impl Procedure for ReadRestarts {
     type Output = Restarts;
 
-    fn advance(&mut self, machine: &mut Machine<'_>) -> Outcome<Restarts> {
+    fn advance(&mut self, machine: &mut Machine<'_>) -> StepResult<Restarts> {
         let request = |list: &PodList| Request::pods_of(&list.workload, list.labels.clone(), true);
         while let Some((list, pods)) = ready!(self.lists.next(machine, request, Machine::items_if_permitted))? {
             let Some(pods) = pods else { return Poll::Ready(Ok(Restarts::Unreadable)) };

@@ -22,13 +22,13 @@
 use super::caches::FleetCache;
 use super::failure::{ErrorClass, Failure};
 use super::io::{Notice, Request, decode_masked};
-use super::machine::{MAX_CONFLICTS, Machine, Outcome, Procedure};
+use super::machine::{MAX_CONFLICTS, Machine, Procedure, StepResult};
 use super::passwords::find_replaced_password;
 use super::restarts::ReadRestarts;
 use super::rollout_candidate::{add_details, add_findings, candidate};
 use crate::operator::children::PatchFormat;
 use crate::operator::rollout::{Census, ROLLOUT_FIELDS, Restarts};
-use crate::operator::rollout::{Decision, RolloutEnding, RolloutEvent, RolloutPhase, RolloutState};
+use crate::operator::rollout::{RolloutDecision, RolloutEnding, RolloutEvent, RolloutPhase, RolloutState};
 use crate::operator::view::metadata;
 use alloc::boxed::Box;
 use alloc::format;
@@ -43,7 +43,7 @@ pub(super) struct AskRollout {
     /// The parent of the first decision.
     cached: Value,
     /// The latest decision.
-    decision: Box<Decision>,
+    decision: Box<RolloutDecision>,
     state: State,
     conflicts: u32,
     /// The result of `ReadingPods`.
@@ -167,7 +167,7 @@ impl AskRollout {
             return Err(Failure::TryAgain(cannot_roll_out(machine, "it has changed on the server")));
         }
         // The default allows nothing, and writes nothing.
-        *self.decision = Decision::default();
+        *self.decision = RolloutDecision::default();
         Ok(State::Decided)
     }
 
@@ -236,7 +236,7 @@ impl AskRollout {
 impl Procedure for AskRollout {
     type Output = Clearance;
 
-    fn advance(&mut self, machine: &mut Machine<'_>) -> Outcome<Clearance> {
+    fn advance(&mut self, machine: &mut Machine<'_>) -> StepResult<Clearance> {
         loop {
             self.state = match &mut self.state {
                 State::ReadingPods(restarts) => {
@@ -283,7 +283,7 @@ fn report_hold_to_plan(machine: &mut Machine<'_>, fleet: &dyn FleetCache, parent
 }
 
 /// What follows a decision that writes nothing. The decision is provisional if it asks for the Pods of some parents.
-fn without_write(machine: &Machine<'_>, fleet: &dyn FleetCache, decision: &Decision) -> Result<State, Failure> {
+fn without_write(machine: &Machine<'_>, fleet: &dyn FleetCache, decision: &RolloutDecision) -> Result<State, Failure> {
     Ok(match &*decision.read_pods_of {
         [] => State::Decided,
         parents => State::ReadingPods(ReadRestarts::new(machine, fleet, parents)?.into()),
@@ -355,7 +355,7 @@ fn decide(
     event: &RolloutEvent,
     restarts: Restarts,
     source: ReadFrom,
-) -> Result<Decision, Failure> {
+) -> Result<RolloutDecision, Failure> {
     let parent = machine.parent;
     let mut candidate = candidate(machine, fleet, object);
     add_findings(machine, &mut candidate, object);
@@ -364,7 +364,7 @@ fn decide(
         add_details(machine, &mut candidate)?;
     }
 
-    let mut decision = Decision::default();
+    let mut decision = RolloutDecision::default();
     fleet.with_slots(&mut |slots, cache| {
         let rules = fleet.rules();
         decision = Census { rules, cache, now: machine.clocks.unix }.decide(&parent.key, &candidate, event, slots);

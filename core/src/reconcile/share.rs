@@ -12,7 +12,7 @@ use super::child_call::{
 };
 use super::children::is_same_resource;
 use super::failure::{ErrorClass, Failure};
-use super::machine::{Machine, Outcome, Procedure};
+use super::machine::{Machine, Procedure, StepResult};
 use super::shared_apply::SharedApply;
 use crate::operator::children::{ApplyRequest, Child, PatchFormat, Purpose, SharedFields, SharedStep};
 use crate::operator::json::hash;
@@ -109,7 +109,7 @@ impl ShareFields {
 impl Procedure for ShareFields {
     type Output = Arc<ChildState>;
 
-    fn advance(&mut self, machine: &mut Machine<'_>) -> Outcome<Self::Output> {
+    fn advance(&mut self, machine: &mut Machine<'_>) -> StepResult<Self::Output> {
         loop {
             self.state = match &mut self.state {
                 State::Reading => {

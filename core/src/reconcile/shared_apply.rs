@@ -12,7 +12,7 @@
 use super::caches::ChildRef;
 use super::failure::{ErrorClass, Failure};
 use super::io::Request;
-use super::machine::{Machine, Outcome, Procedure};
+use super::machine::{Machine, Procedure, StepResult};
 use super::task::Task;
 use crate::operator::children::{
     ApplyRequest, PatchFormat, Purpose, Refusal, abandonment, emptying, is_built_in_group, refuses_only_nulls,
@@ -236,7 +236,7 @@ fn with_finalizer_advice(machine: &Machine<'_>, mut failure: Failure) -> Failure
 impl Procedure for SharedApply {
     type Output = Value;
 
-    fn advance(&mut self, machine: &mut Machine<'_>) -> Outcome<Value> {
+    fn advance(&mut self, machine: &mut Machine<'_>) -> StepResult<Value> {
         loop {
             self.state = match &self.state {
                 State::Applying => match ready!(machine.object()) {

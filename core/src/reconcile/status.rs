@@ -23,7 +23,7 @@ use super::caches::Cached;
 use super::failure::{ErrorClass, Failure};
 use super::foreign::{condition_hash, yield_if_foreign};
 use super::io::{Limitation, Notice, Request};
-use super::machine::{MAX_CONFLICTS, Machine, Outcome, Procedure};
+use super::machine::{MAX_CONFLICTS, Machine, Procedure, StepResult};
 use super::status_change::status_change;
 use super::status_memory::{Freshness, ReadyOwner, StatusRecord};
 use crate::object::{Uid, Version, stored_version};
@@ -288,7 +288,7 @@ impl WriteStatus {
 impl Procedure for WriteStatus {
     type Output = Written;
 
-    fn advance(&mut self, machine: &mut Machine<'_>) -> Outcome<Written> {
+    fn advance(&mut self, machine: &mut Machine<'_>) -> StepResult<Written> {
         let dropped = loop {
             self.state = match &self.state {
                 State::Reading => match ready!(machine.stored_parent())? {

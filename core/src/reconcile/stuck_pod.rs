@@ -9,7 +9,7 @@ use super::caches::{ChildRef, ChildState};
 use super::claims::GuardClaims;
 use super::failure::{ErrorClass, Failure};
 use super::io::{ChildEffect, Request, into_items};
-use super::machine::{Machine, Outcome, Procedure};
+use super::machine::{Machine, Procedure, StepResult};
 use crate::object::Key;
 use crate::operator::children::{ApplyRequest, Deletion, Proof};
 use crate::operator::rollout::{StuckPod, stuck_pod_selector};
@@ -55,7 +55,7 @@ impl ReplaceStuckPod {
 impl Procedure for ReplaceStuckPod {
     type Output = ();
 
-    fn advance(&mut self, machine: &mut Machine<'_>) -> Outcome<()> {
+    fn advance(&mut self, machine: &mut Machine<'_>) -> StepResult<()> {
         loop {
             self.state = match &mut self.state {
                 State::Listing => {

@@ -6,7 +6,7 @@
 use super::caches::Cached;
 use super::failure::{ErrorClass, Failure};
 use super::io::Notice;
-use super::machine::{Machine, Outcome, Procedure};
+use super::machine::{Machine, Procedure, StepResult};
 use super::report::WriteReport;
 use super::task::Task;
 use super::unsaved_report::UnsavedReport;
@@ -104,7 +104,7 @@ impl<'a> SaveEarlierReport<'a> {
 impl Procedure for SaveEarlierReport<'_> {
     type Output = Saved;
 
-    fn advance(&mut self, machine: &mut Machine<'_>) -> Outcome<Saved> {
+    fn advance(&mut self, machine: &mut Machine<'_>) -> StepResult<Saved> {
         let saved = match ready!(self.write.advance(machine)) {
             Ok(_) => Saved::OnServer,
             Err(failure) => self.after_failure(machine, failure)?,

@@ -1,4 +1,4 @@
-//! [`RolloutEvent`] and [`Decision`]: the input and the result of [`Census::decide`](super::Census::decide).
+//! [`RolloutEvent`] and [`RolloutDecision`]: the input and the result of [`Census::decide`](super::Census::decide).
 
 use super::state::RolloutState;
 use crate::object::Key;
@@ -67,7 +67,7 @@ impl RolloutEnding {
 }
 
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Decision {
+pub(crate) struct RolloutDecision {
     /// Unless this is empty, nothing is decided yet. Read the restarts of these parents, and decide again.
     pub read_pods_of: Vec<Key>,
     /// The state to write first, unless the parent has it.

@@ -35,7 +35,7 @@ pub(crate) use candidate::{Candidate, ChangedInput, ROLLOUT_CHILD_FIELDS, Restar
 pub use census::{Census, ParentCache};
 pub use creation::CREATION_NOTE;
 pub use event::RolloutEnding;
-pub(crate) use event::{ChildWrite, Decision, RolloutEvent};
+pub(crate) use event::{ChildWrite, RolloutDecision, RolloutEvent};
 pub(crate) use notes::child_id;
 pub use restored::{is_restored_child_of, restored_index_query, restored_index_values};
 pub use settings::{Rollout, RolloutRules};

@@ -1,4 +1,4 @@
-//! [`PruneCandidate`]: an unwanted object, the [`Decision`] about it, and what the user hears if it is kept.
+//! [`PruneCandidate`]: an unwanted object, the [`PruneAction`] about it, and what the user hears if it is kept.
 
 use crate::controller::ending::WAITING_INTERVAL;
 use crate::operator::Readiness;
@@ -20,7 +20,7 @@ pub(super) struct PruneCandidate {
     pub(super) uid: String,
     /// The state on which the decision is based.
     pub(super) stored: Stored,
-    pub(super) decision: Decision,
+    pub(super) decision: PruneAction,
 }
 
 /// What is unwanted about a candidate.
@@ -33,7 +33,7 @@ pub(super) enum Part {
 }
 
 /// What pruning does next about a candidate.
-pub(super) enum Decision {
+pub(super) enum PruneAction {
     /// Read it from the server, because the cache does not show enough.
     Read,
     Keep(Keep),
@@ -85,23 +85,23 @@ pub(super) enum Keep {
     PodsUnknown { workload: ChildRef, may_list_pods: bool },
 }
 
-impl From<Leftover> for Decision {
+impl From<Leftover> for PruneAction {
     fn from(leftover: Leftover) -> Self {
         match leftover {
-            Leftover::Leave => Decision::Keep(Keep::NotPrunable),
-            Leftover::Copy => Decision::Keep(Keep::Copy),
-            Leftover::Read => Decision::Read,
-            Leftover::AwaitDeletion => Decision::AwaitDeletion,
-            Leftover::Patch(patch) => Decision::FixOwner(patch),
-            Leftover::Withdraw => Decision::RemoveFields,
-            Leftover::Delete(prunable) => Decision::Delete(prunable),
+            Leftover::Leave => PruneAction::Keep(Keep::NotPrunable),
+            Leftover::Copy => PruneAction::Keep(Keep::Copy),
+            Leftover::Read => PruneAction::Read,
+            Leftover::AwaitDeletion => PruneAction::AwaitDeletion,
+            Leftover::Patch(patch) => PruneAction::FixOwner(patch),
+            Leftover::Withdraw => PruneAction::RemoveFields,
+            Leftover::Delete(prunable) => PruneAction::Delete(prunable),
         }
     }
 }
 
 impl PruneCandidate {
     pub(super) fn unread(id: ChildRef, part: Part, uid: String) -> Self {
-        PruneCandidate { id, part, uid, stored: Stored::Missing, decision: Decision::Read }
+        PruneCandidate { id, part, uid, stored: Stored::Missing, decision: PruneAction::Read }
     }
 
     /// Keeps the candidate, and reports that. A reason that needs nobody's attention is not reported.
@@ -123,16 +123,16 @@ impl PruneCandidate {
             Keep::MayBeReplaced | Keep::NearFailure | Keep::NotPrunable | Keep::Copy => {}
             Keep::UserRemains | Keep::WorkloadUnready | Keep::UsedByPod => {}
         }
-        self.decision = Decision::Keep(why);
+        self.decision = PruneAction::Keep(why);
     }
 
     pub(super) fn is_deletion(&self) -> bool {
-        matches!(self.decision, Decision::Delete(_))
+        matches!(self.decision, PruneAction::Delete(_))
     }
 
     /// True if a failed apply keeps it. The later steps do not look at such a candidate.
     pub(super) fn is_kept_after_failure(&self) -> bool {
-        matches!(self.decision, Decision::Keep(Keep::MayBeReplaced | Keep::NearFailure | Keep::NotReached))
+        matches!(self.decision, PruneAction::Keep(Keep::MayBeReplaced | Keep::NearFailure | Keep::NotReached))
     }
 
     /// True for a ConfigMap, a Secret or a ServiceAccount.

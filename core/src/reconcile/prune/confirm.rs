@@ -3,7 +3,7 @@
 use super::candidate::Scope;
 use crate::operator::children::ConfirmedParent;
 use crate::reconcile::after_cleanup::is_last_attempt;
-use crate::reconcile::machine::Outcome;
+use crate::reconcile::machine::StepResult;
 use crate::reconcile::task::Task;
 use crate::reconcile::{Failure, Machine};
 use alloc::format;
@@ -20,7 +20,7 @@ pub(super) fn check_same_kinds(machine: &Machine<'_>) -> Result<(), Failure> {
 }
 
 /// Takes the response to `GetParent`, and fails if the parent on the server differs from the cached one.
-pub(super) fn confirm_parent(machine: &mut Machine<'_>, scope: Scope) -> Outcome<ConfirmedParent> {
+pub(super) fn confirm_parent(machine: &mut Machine<'_>, scope: Scope) -> StepResult<ConfirmedParent> {
     if !machine.parent.is_terminating {
         return machine.confirmed_parent();
     }

@@ -9,7 +9,7 @@
 //! the rollout has no slot for a deletion, if a claim of a StatefulSet to delete is being deleted, or if a read fails.
 //! Neither a forbidden list nor a 404 for a child counts as a failure.
 
-use super::candidate::{Candidates, Decision, Keep, Part, PruneCandidate};
+use super::candidate::{Candidates, Keep, Part, PruneAction, PruneCandidate};
 use super::partial_failure::keep_after_failure;
 use super::pod_references::KeepPodReferences;
 use super::retention::{keep_data_and_configuration, keep_inputs_of_idle_workloads};
@@ -20,7 +20,7 @@ use crate::operator::children::{ApplyRequest, Stored};
 use crate::operator::rollout::RolloutEvent;
 use crate::reconcile::children::is_same_resource;
 use crate::reconcile::claims::GuardClaims;
-use crate::reconcile::machine::Outcome;
+use crate::reconcile::machine::StepResult;
 use crate::reconcile::memory::Spared;
 use crate::reconcile::{AskRollout, ChildRef, Failure, Machine, Procedure, Unwanted};
 use alloc::collections::BTreeSet;
@@ -45,7 +45,7 @@ impl Decide {
     }
 
     /// When this returns `Ok`, the decisions are ready to be carried out.
-    pub(super) fn advance(&mut self, machine: &mut Machine<'_>, candidates: &mut Candidates) -> Outcome<()> {
+    pub(super) fn advance(&mut self, machine: &mut Machine<'_>, candidates: &mut Candidates) -> StepResult<()> {
         loop {
             *self = match self {
                 Decide::ReadingSkipped(skipped) => {
@@ -124,14 +124,14 @@ fn is_wanted(machine: &Machine<'_>, kind: usize, key: &Key) -> bool {
 
 /// Reads the next undecided candidate from the index `first` on. After the last one, it asks the rollout for a slot.
 fn read_next(machine: &mut Machine<'_>, candidates: &mut Candidates, first: usize) -> Result<Decide, Failure> {
-    let undecided = (first..candidates.len()).find(|index| matches!(candidates[*index].decision, Decision::Read));
+    let undecided = (first..candidates.len()).find(|index| matches!(candidates[*index].decision, PruneAction::Read));
     if let Some(index) = undecided {
         return Ok(machine.send_for_child(&candidates[index].id, ApplyRequest::GetChild, Decide::Reading(index)));
     }
 
     // Later reconciles need not read these objects again.
     for candidate in candidates.iter() {
-        if let Decision::Keep(why @ (Keep::NotPrunable | Keep::Copy)) = &candidate.decision {
+        if let PruneAction::Keep(why @ (Keep::NotPrunable | Keep::Copy)) = &candidate.decision {
             let spared = Spared { uid: candidate.uid.clone(), is_copy: matches!(why, Keep::Copy) };
             machine.memory.child(&candidate.id).spared = Some(spared.into());
         }
@@ -148,18 +148,21 @@ fn read_next(machine: &mut Machine<'_>, candidates: &mut Candidates, first: usiz
 }
 
 /// Takes the response to a read of `candidate`, and decides from it. A child with another uid counts as gone.
-pub(super) fn decide_from_response(machine: &mut Machine<'_>, candidate: &mut PruneCandidate) -> Outcome<Decision> {
+pub(super) fn decide_from_response(
+    machine: &mut Machine<'_>,
+    candidate: &mut PruneCandidate,
+) -> StepResult<PruneAction> {
     let decision = match candidate.part {
         Part::SharedFields => {
             candidate.stored = ready!(machine.object_if_found())?.map_or(Stored::Missing, Stored::Read);
-            let decision = Decision::from(machine.parent.withdrawal(candidate.stored.object()));
-            machine.memory.child(&candidate.id).is_shared = matches!(decision, Decision::RemoveFields);
+            let decision = PruneAction::from(machine.parent.withdrawal(candidate.stored.object()));
+            machine.memory.child(&candidate.id).is_shared = matches!(decision, PruneAction::RemoveFields);
             decision
         }
         Part::Child => {
             candidate.stored = ready!(machine.object_with_uid(&candidate.uid))?.map_or(Stored::Missing, Stored::Read);
             let was_applied = machine.memory.child(&candidate.id).memory.was_applied(&candidate.uid);
-            Decision::from(machine.parent.leftover(&candidate.stored, was_applied))
+            PruneAction::from(machine.parent.leftover(&candidate.stored, was_applied))
         }
     };
     Poll::Ready(Ok(decision))

@@ -14,7 +14,7 @@
 //! A *candidate* is an object that the parent controls, or on which it has shared fields, and that the reconciler has
 //! neither applied nor skipped. The first row that applies decides what becomes of it:
 //!
-//! | The candidate | Decision | Decided in |
+//! | The candidate | PruneAction | Decided in |
 //! |---|---|---|
 //! | may still be wanted: an apply has failed, or has met a namespace being deleted | `Keep` | `partial_failure.rs` |
 //! | is another's object with the parent's shared fields | `RemoveFields` | `Parent::withdrawal` |
@@ -64,7 +64,7 @@ pub(super) use partial_failure::{NOT_REACHED_ADVICE, is_partial_failure};
 use super::caches::ChildRef;
 use super::failure::{ErrorClass, Failure};
 use super::io::{ChildEffect, Request};
-use super::machine::{MAX_CONFLICTS, Machine, Outcome, Procedure};
+use super::machine::{MAX_CONFLICTS, Machine, Procedure, StepResult};
 use super::rollout::AskRollout;
 use super::shared_apply::SharedApply;
 use crate::operator::children::{ApplyRequest, ConfirmedParent, Deletion, Note, PatchFormat, Proof, Purpose};
@@ -72,7 +72,7 @@ use crate::operator::rollout::RolloutEnding;
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::string::String;
-use candidate::{Candidates, Decision, PruneCandidate, Scope};
+use candidate::{Candidates, PruneAction, PruneCandidate, Scope};
 use confirm::{check_same_kinds, confirm_parent, not_pruned};
 use core::task::{Poll, ready};
 use decide::{Decide, all_candidates, decide_from_response, shared_candidates};
@@ -153,28 +153,28 @@ impl Prune {
     /// Sends the write for the first candidate that needs one. After the last candidate, it goes on to the end.
     fn write_next(&mut self, machine: &mut Machine<'_>) -> Result<State, Failure> {
         while let Some(PruneCandidate { id, stored, decision, .. }) = self.candidates.front() {
-            if matches!(decision, Decision::Delete(_) | Decision::RemoveFields) {
+            if matches!(decision, PruneAction::Delete(_) | PruneAction::RemoveFields) {
                 check_same_kinds(machine)?;
             }
             match (decision, self.parent) {
-                (Decision::Delete(_) | Decision::RemoveFields, None) => {
+                (PruneAction::Delete(_) | PruneAction::RemoveFields, None) => {
                     return Ok(machine.send(Request::GetParent, State::ConfirmingParent));
                 }
-                (Decision::Delete(prunable), Some(parent)) => {
+                (PruneAction::Delete(prunable), Some(parent)) => {
                     let deletion = Deletion::new(stored.object(), Proof::Unwanted(*prunable), parent);
                     let reason = deletion.reason.clone();
                     return Ok(machine.send_for_child(id, ApplyRequest::Delete(deletion), State::Deleting { reason }));
                 }
-                (Decision::RemoveFields, Some(_)) => {
+                (PruneAction::RemoveFields, Some(_)) => {
                     return Ok(State::RemovingFields(SharedApply::remove_fields(machine, id, stored.object())));
                 }
-                (Decision::FixOwner(patch), _) => {
+                (PruneAction::FixOwner(patch), _) => {
                     let body = patch.clone();
                     let patch = ApplyRequest::Patch { format: PatchFormat::Merge, purpose: Purpose::Write, body };
                     return Ok(machine.send_for_child(id, patch, State::FixingOwner));
                 }
-                (Decision::AwaitDeletion, _) => self.terminating = Some(id.clone()),
-                (Decision::Keep(_) | Decision::Read | Decision::Done, _) => {}
+                (PruneAction::AwaitDeletion, _) => self.terminating = Some(id.clone()),
+                (PruneAction::Keep(_) | PruneAction::Read | PruneAction::Done, _) => {}
             }
             self.candidates.pop_front();
             self.conflicts = 0;
@@ -186,16 +186,16 @@ impl Prune {
     fn after_request(
         &mut self,
         machine: &mut Machine<'_>,
-        result: Result<Decision, Failure>,
+        result: Result<PruneAction, Failure>,
     ) -> Result<State, Failure> {
         let candidate = &mut self.candidates[0];
         candidate.decision = match result {
             // A child that has lost the option `keep` was not checked for data, so it is left to the next pruning.
-            Ok(Decision::Delete(_)) if !candidate.is_deletion() => {
+            Ok(PruneAction::Delete(_)) if !candidate.is_deletion() => {
                 let key = &candidate.id.key;
                 let message = format!("the child {key} has changed on the server, so it was not deleted");
                 self.first_failure.get_or_insert(Failure::TryAgain(message));
-                Decision::Done
+                PruneAction::Done
             }
             Ok(decision) => decision,
             Err(failure) if failure.is(ErrorClass::Conflict) && self.conflicts < MAX_CONFLICTS => {
@@ -204,7 +204,7 @@ impl Prune {
             }
             Err(failure) => {
                 self.first_failure.get_or_insert(failure);
-                Decision::Done
+                PruneAction::Done
             }
         };
         self.write_next(machine)
@@ -252,7 +252,7 @@ impl Prune {
 impl Procedure for Prune {
     type Output = ();
 
-    fn advance(&mut self, machine: &mut Machine<'_>) -> Outcome<()> {
+    fn advance(&mut self, machine: &mut Machine<'_>) -> StepResult<()> {
         loop {
             self.state = match &mut self.state {
                 State::Deciding(decide) => {
@@ -269,7 +269,7 @@ impl Procedure for Prune {
                 }
                 State::FixingOwner => {
                     let result = ready!(machine.response());
-                    self.after_request(machine, result.map(|_| Decision::Done))?
+                    self.after_request(machine, result.map(|_| PruneAction::Done))?
                 }
                 State::RemovingFields(apply) => {
                     let result = ready!(apply.advance(machine));
@@ -277,7 +277,7 @@ impl Procedure for Prune {
                     if result.is_ok() {
                         record.is_shared = false;
                     }
-                    self.after_request(machine, result.map(|_| Decision::Done))?
+                    self.after_request(machine, result.map(|_| PruneAction::Done))?
                 }
                 State::Rereading => {
                     let result = ready!(decide_from_response(machine, &mut self.candidates[0]));
@@ -297,7 +297,7 @@ impl Procedure for Prune {
 }
 
 /// Takes the response to a delete, and returns what remains to be done.
-fn deleted(machine: &mut Machine<'_>, id: &ChildRef, reason: &str) -> Outcome<Decision> {
+fn deleted(machine: &mut Machine<'_>, id: &ChildRef, reason: &str) -> StepResult<PruneAction> {
     let is_gone = match ready!(machine.object()) {
         // Another client was faster.
         Err(failure) if failure.is(ErrorClass::NotFound) => true,
@@ -308,5 +308,5 @@ fn deleted(machine: &mut Machine<'_>, id: &ChildRef, reason: &str) -> Outcome<De
         }
     };
     machine.memory.child(id).memory.forget_object();
-    Poll::Ready(Ok(if is_gone { Decision::Done } else { Decision::AwaitDeletion }))
+    Poll::Ready(Ok(if is_gone { PruneAction::Done } else { PruneAction::AwaitDeletion }))
 }

@@ -6,14 +6,14 @@
 //! `UsedByPod` is an ordinary stage of an update, so it does not make the parent unready. The Pod's replacement changes
 //! the status of its workload, which runs the parent again.
 
-use super::candidate::{Candidates, Decision, Keep, PruneCandidate};
+use super::candidate::{Candidates, Keep, PruneAction, PruneCandidate};
 use super::retention::{may_use, wanted_workloads};
 use crate::object::Resource;
 use crate::operator::children::{is_built_in_group, mentions, requires};
 use crate::operator::json::hash;
 use crate::operator::pods::Workload;
 use crate::operator::view::{PodView, metadata};
-use crate::reconcile::machine::Outcome;
+use crate::reconcile::machine::StepResult;
 use crate::reconcile::reads::Reads;
 use crate::reconcile::{ChildRef, ChildState, Failure, Machine, Request};
 use alloc::string::String;
@@ -67,7 +67,7 @@ impl KeepPodReferences {
     /// Keeps each candidate that a Pod needed when the workloads had the same versions. Only configuration has
     /// such a record. A candidate that is kept already keeps its reason.
     fn keep_remembered(&self, machine: &mut Machine<'_>, candidates: &mut Candidates) {
-        for candidate in candidates.iter_mut().filter(|candidate| !matches!(candidate.decision, Decision::Keep(_))) {
+        for candidate in candidates.iter_mut().filter(|candidate| !matches!(candidate.decision, PruneAction::Keep(_))) {
             if machine.memory.child(&candidate.id).used_by_pod_at == Some(self.versions) {
                 candidate.keep(machine, Keep::UsedByPod);
             }
@@ -75,7 +75,7 @@ impl KeepPodReferences {
     }
 
     /// Lists the Pods of one workload after the other, for as long as any configuration is still to be deleted.
-    pub(super) fn advance(&mut self, machine: &mut Machine<'_>, candidates: &mut Candidates) -> Outcome<()> {
+    pub(super) fn advance(&mut self, machine: &mut Machine<'_>, candidates: &mut Candidates) -> StepResult<()> {
         let request = |list: &PodList| Request::pods_of(&list.workload.id.key, list.selector.clone(), false);
         while candidates.iter().any(|candidate| is_at_risk(machine, candidate)) {
             let Some((list, pods)) = ready!(self.lists.next(machine, request, Machine::items_if_permitted))? else {

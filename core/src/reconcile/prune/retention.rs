@@ -3,7 +3,7 @@
 //! For example, a release moves a Deployment from the ConfigMap `old` to `new`. `old` stays until the Deployment is
 //! ready. If its template then still requires `old`, the reconciler has forgotten that child, and `Ready` says so.
 
-use super::candidate::{Candidates, Decision, Keep, PruneCandidate};
+use super::candidate::{Candidates, Keep, PruneAction, PruneCandidate};
 use crate::operator::children::{Retention, is_built_in_group, is_workload, requires};
 use crate::operator::view::{PodView, WorkloadView};
 use crate::reconcile::{ChildRef, ChildState, Failure, Machine};
@@ -94,7 +94,7 @@ impl Users {
     fn of(machine: &Machine<'_>, candidates: &Candidates, volume_owners: &BTreeSet<String>) -> Result<Self, Failure> {
         let mut unwanted = Vec::new();
         for candidate in candidates {
-            let is_going = matches!(candidate.decision, Decision::Delete(_) | Decision::AwaitDeletion);
+            let is_going = matches!(candidate.decision, PruneAction::Delete(_) | PruneAction::AwaitDeletion);
             // A plan deletes nothing, so it would wait for ever for a workload that it prunes.
             let has_pods = is_workload(machine.caches.resource(&candidate.id)) && !machine.run.is_plan();
             if is_going && (holds_data(machine, candidate, volume_owners) || has_pods) {

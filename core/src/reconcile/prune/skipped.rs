@@ -1,7 +1,7 @@
 //! [`ReadSkipped`]: reads the skipped children that a filtered cache lacks. They may exist without being ours yet.
 
 use crate::operator::children::ApplyRequest;
-use crate::reconcile::machine::Outcome;
+use crate::reconcile::machine::StepResult;
 use crate::reconcile::reads::Reads;
 use crate::reconcile::{ChildRef, Machine, Request};
 use core::task::{Poll, ready};
@@ -19,7 +19,7 @@ impl ReadSkipped {
         ReadSkipped(Reads::last_to_first(hidden.cloned().collect()))
     }
 
-    pub(super) fn advance(&mut self, machine: &mut Machine<'_>) -> Outcome<()> {
+    pub(super) fn advance(&mut self, machine: &mut Machine<'_>) -> StepResult<()> {
         let Machine { caches, parent, .. } = *machine;
         let watch_and_get = |id: &ChildRef| {
             caches.kind(id.kind).watch(&parent.key, &id.key);

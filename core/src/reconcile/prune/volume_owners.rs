@@ -7,7 +7,7 @@ use super::candidate::Candidates;
 use crate::object::Resource;
 use crate::operator::children::is_built_in_group;
 use crate::operator::volumes::{CLAIMS, STATEFUL_SETS, owns_volumes};
-use crate::reconcile::machine::Outcome;
+use crate::reconcile::machine::StepResult;
 use crate::reconcile::reads::Reads;
 use crate::reconcile::{Machine, Procedure, Request};
 use alloc::collections::BTreeSet;
@@ -51,7 +51,7 @@ impl FindVolumeOwners {
 impl Procedure for FindVolumeOwners {
     type Output = BTreeSet<String>;
 
-    fn advance(&mut self, machine: &mut Machine<'_>) -> Outcome<Self::Output> {
+    fn advance(&mut self, machine: &mut Machine<'_>) -> StepResult<Self::Output> {
         let request = |list: &List| Request::by_fields(list.resource.clone(), &list.namespace, String::new(), false);
         while let Some((list, objects)) = ready!(self.lists.next(machine, request, Machine::list_if_permitted))? {
             let objects = objects.unwrap_or_default();

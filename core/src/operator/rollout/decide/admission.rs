@@ -32,12 +32,12 @@
 //! 3. The end of its reconcile takes the slot, in `relapse.rs` or `ending.rs`.
 
 use super::baseline::{Baseline, Health};
-use super::{Blame, Case, ChildWrite, Decision, NotedChild, Notes, Position, Restarts, Role};
+use super::{Blame, Case, ChildWrite, NotedChild, Notes, Position, Restarts, Role, RolloutDecision};
 use super::{Pods, RolloutEvent, RolloutPhase, SENTINELS, Trial};
 use crate::operator::children::Alteration;
 
 impl Case<'_> {
-    pub(super) fn call(&mut self, event: &RolloutEvent) -> Decision {
+    pub(super) fn call(&mut self, event: &RolloutEvent) -> RolloutDecision {
         let parent = self.parent;
         let write = if let RolloutEvent::Write(write) = event { Some(write) } else { None };
         // A parent that has given up its slot only because it skips a child has had its turn, so `may_roll_out` takes
@@ -48,11 +48,11 @@ impl Case<'_> {
         let may_go_on = |phase: &RolloutPhase| !(phase.is_changing() && parent.has_deleted_claim);
 
         if only_skips && matches!(event, RolloutEvent::MayRollOut) {
-            Decision { is_allowed: true, ..Decision::default() }
+            RolloutDecision { is_allowed: true, ..RolloutDecision::default() }
         } else if let Some(phase) = self.position.phase_without_new_slot().filter(may_go_on) {
             self.go_on(phase)
         } else if write.is_some_and(|write| self.corrects_drift(write)) {
-            Decision { is_allowed: true, ..Decision::default() }
+            RolloutDecision { is_allowed: true, ..RolloutDecision::default() }
         } else if parent.has_deleted_claim {
             self.stop_for_deleted_pvc()
         } else if parent.is_held() {
@@ -64,7 +64,7 @@ impl Case<'_> {
     }
 
     /// The rows from "meets a rollback" to "makes any other call".
-    fn request_slot(&mut self, notes: Notes, event: &RolloutEvent) -> Decision {
+    fn request_slot(&mut self, notes: Notes, event: &RolloutEvent) -> RolloutDecision {
         let is_edited = self.has_untried_edit(&notes) || self.withheld_input(&notes, event).is_some();
         let Baseline { health, failed_at_withdrawn_revision, rank, phase, trial } = self.baseline(&notes, is_edited);
         let are_pods_unread = self.parent.restarts == Restarts::NotRead;
@@ -98,12 +98,12 @@ impl Case<'_> {
         }
     }
 
-    fn read_pods_for_admission(&self) -> Decision {
+    fn read_pods_for_admission(&self) -> RolloutDecision {
         let sentinels = self.census.keys(Role::Sentinel).into_iter().take(SENTINELS);
-        Decision { read_pods_of: sentinels.chain([self.key.clone()]).collect(), ..Decision::default() }
+        RolloutDecision { read_pods_of: sentinels.chain([self.key.clone()]).collect(), ..RolloutDecision::default() }
     }
 
-    fn go_on(&self, phase: RolloutPhase) -> Decision {
+    fn go_on(&self, phase: RolloutPhase) -> RolloutDecision {
         let mut trial = self.continued_trial(phase);
         if self.parent.has_pending_edit() || !self.parent.changed_inputs.is_empty() {
             trial.touch();
@@ -124,7 +124,7 @@ impl Case<'_> {
         if self.parent.phase() == Some(phase) { self.trial_of_this_revision() } else { Trial::default() }
     }
 
-    fn admit(&self, phase: RolloutPhase, trial: Trial) -> Decision {
-        Decision { is_allowed: true, is_admitted: true, ..self.enter(phase, trial.into()) }
+    fn admit(&self, phase: RolloutPhase, trial: Trial) -> RolloutDecision {
+        RolloutDecision { is_allowed: true, is_admitted: true, ..self.enter(phase, trial.into()) }
     }
 }

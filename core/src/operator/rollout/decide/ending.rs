@@ -1,10 +1,10 @@
 //! Decides what the end of a reconcile means for its parent. `relapse` has the rules for a parent whose turn is past,
 //! and `turn_end` those for one that is in its turn. Any other completes if nothing has needed a slot, and else waits.
 
-use super::{Case, Decision, Duty, Notes, Position, RolloutEnding, RolloutPhase};
+use super::{Case, Duty, Notes, Position, RolloutDecision, RolloutEnding, RolloutPhase};
 
 impl Case<'_> {
-    pub(super) fn end(&self, ending: &RolloutEnding) -> Decision {
+    pub(super) fn end(&self, ending: &RolloutEnding) -> RolloutDecision {
         let go_on = |phase| self.end_in_turn(phase, self.continued_trial(phase), ending);
         match self.position {
             _ if self.rules.is_current(self.parent) => self.end_after_success(ending),
@@ -16,7 +16,7 @@ impl Case<'_> {
     }
 
     /// The parent is not at this revision, and this reconcile has changed nothing that needs a slot.
-    fn end_unchanged(&self, ending: &RolloutEnding) -> Decision {
+    fn end_unchanged(&self, ending: &RolloutEnding) -> RolloutDecision {
         let mut notes = self.waiting_notes(None);
         if self.is_touched(ending) {
             notes.trial.touch();
@@ -39,7 +39,7 @@ impl Case<'_> {
     }
 
     /// The parent waits for an administrator, as if paused. It says nothing about the revision, so the others go on.
-    pub(super) fn stop_for_deleted_pvc(&mut self) -> Decision {
+    pub(super) fn stop_for_deleted_pvc(&mut self) -> RolloutDecision {
         self.slots.forget(self.key);
         let ending = &RolloutEnding::Paused;
         if self.parent.is_in_turn() { self.give_up_slot(ending) } else { self.end(ending) }

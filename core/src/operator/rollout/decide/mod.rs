@@ -17,7 +17,7 @@ use super::settings::RolloutRules;
 use super::slots::{Rank, Slot, Slots};
 use super::state::{RolloutPhase, RolloutState, UNKNOWN_REVISION};
 use super::trial::{Blame, Duty, Evidence, History, Pods, Setback, Trial};
-use super::{Candidate, ChildWrite, Decision, Restarts, RolloutEnding, RolloutEvent, StoredChild};
+use super::{Candidate, ChildWrite, Restarts, RolloutDecision, RolloutEnding, RolloutEvent, StoredChild};
 use crate::object::Key;
 use crate::operator::releases;
 use crate::time::Duration;
@@ -40,7 +40,13 @@ struct Case<'a> {
 
 impl Census<'_> {
     /// Decides about the parent `key`. Deciding again about the same event changes nothing.
-    pub(crate) fn decide(self, key: &Key, parent: &Candidate, event: &RolloutEvent, slots: &mut Slots) -> Decision {
+    pub(crate) fn decide(
+        self,
+        key: &Key,
+        parent: &Candidate,
+        event: &RolloutEvent,
+        slots: &mut Slots,
+    ) -> RolloutDecision {
         slots.catch_up(self);
         let no_notes = Notes::default();
         let stored_notes = parent.state.as_ref().map_or(&no_notes, |state| &state.notes);
@@ -52,7 +58,7 @@ impl Census<'_> {
             RolloutEvent::MayRollOut | RolloutEvent::Write(_) | RolloutEvent::Prune => case.call(event),
         };
         let may_write_later = decision.write.as_ref().is_some_and(|state| case.may_write_later(state));
-        Decision { may_write_later, ..decision }
+        RolloutDecision { may_write_later, ..decision }
     }
 }
 

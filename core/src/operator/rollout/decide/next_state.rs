@@ -14,7 +14,7 @@
 //!
 //! A parent that waits in a rollback, and has no v1 to note, gets the operator's own revision as `before`.
 
-use super::{Blame, Case, Decision, Notes, RolloutPhase, RolloutState, Trial, UNKNOWN_REVISION};
+use super::{Blame, Case, Notes, RolloutDecision, RolloutPhase, RolloutState, Trial, UNKNOWN_REVISION};
 use alloc::string::String;
 
 /// The revisions that a parent has had, by its stored state.
@@ -28,20 +28,20 @@ struct Revisions<'a> {
 
 impl Case<'_> {
     /// Puts the parent into `phase`.
-    pub(super) fn enter(&self, phase: RolloutPhase, notes: Notes) -> Decision {
+    pub(super) fn enter(&self, phase: RolloutPhase, notes: Notes) -> RolloutDecision {
         self.store(self.state_in(phase, notes))
     }
 
     /// Like [`enter`](Self::enter), but an edit stays pending, because the reconcile may not have applied it.
-    pub(super) fn enter_without_edit(&self, phase: RolloutPhase, trial: Trial) -> Decision {
+    pub(super) fn enter_without_edit(&self, phase: RolloutPhase, trial: Trial) -> RolloutDecision {
         self.store(RolloutState { generation: self.parent.admitted_generation(), ..self.state_in(phase, trial.into()) })
     }
 
     /// The decision to write `state`, unless the parent has it.
-    pub(super) fn store(&self, state: RolloutState) -> Decision {
+    pub(super) fn store(&self, state: RolloutState) -> RolloutDecision {
         let is_stored = self.parent.state.as_ref() == Some(&state) && !self.parent.is_condition_overwritten;
         let takes_slot = self.rules.is_holder(&state) && !self.already_holds_slot();
-        Decision { takes_slot, write: (!is_stored).then_some(state), ..Decision::default() }
+        RolloutDecision { takes_slot, write: (!is_stored).then_some(state), ..RolloutDecision::default() }
     }
 
     fn already_holds_slot(&self) -> bool {

@@ -1,7 +1,9 @@
 //! A parent *relapses* if it fails after its turn. It takes a slot again, even if none is free, so that the waiting
 //! parents do not get the revision. That *is proven* once a healthy parent has run it for the repair timeout.
 
-use super::{Case, Decision, Duration, History, Notes, Pods, Restarts, RolloutEnding, RolloutPhase, Setback, Trial};
+use super::{
+    Case, Duration, History, Notes, Pods, Restarts, RolloutDecision, RolloutEnding, RolloutPhase, Setback, Trial,
+};
 
 /// How long a parent that has relapsed must be ready again if no container has restarted, as after an eviction.
 const RECOVERY_TIME: Duration = Duration::from_secs(30);
@@ -15,7 +17,7 @@ pub(super) enum Recovery {
 }
 
 impl Case<'_> {
-    pub(super) fn end_after_success(&self, ending: &RolloutEnding) -> Decision {
+    pub(super) fn end_after_success(&self, ending: &RolloutEnding) -> RolloutDecision {
         let mut trial = self.trial_of_this_revision();
         let is_touched = self.is_touched(ending);
         if is_touched {
@@ -35,7 +37,7 @@ impl Case<'_> {
     }
 
     /// It has given up its slot, but its Pods run the revision.
-    pub(super) fn end_paused_after_turn(&self, notes: Notes) -> Decision {
+    pub(super) fn end_paused_after_turn(&self, notes: Notes) -> RolloutDecision {
         let trial = self.trial_of_this_revision();
         let has_failed = !self.parent.are_children_ready() && !self.census.is_proven();
         if has_failed || self.slots.awaits_relapse(self.key, self.parent) {
@@ -45,7 +47,7 @@ impl Case<'_> {
         }
     }
 
-    fn relapse(&self, mut trial: Trial, ending: &RolloutEnding) -> Decision {
+    fn relapse(&self, mut trial: Trial, ending: &RolloutEnding) -> RolloutDecision {
         if self.parent.restarts == Restarts::NotRead {
             return self.read_own_pods();
         }
@@ -58,7 +60,10 @@ impl Case<'_> {
         let has_failed = trial.crashed_at.is_some() || ending.is_failed() || !self.census.is_proven();
         trial.setback = if has_failed { Setback::RelapsedAndFailed } else { Setback::Relapsed };
         trial.pods = Pods::required_if(self.parent.has_pods());
-        Decision { recheck: Some(self.recovery_time()), ..self.enter_without_edit(RolloutPhase::Progressing, trial) }
+        RolloutDecision {
+            recheck: Some(self.recovery_time()),
+            ..self.enter_without_edit(RolloutPhase::Progressing, trial)
+        }
     }
 
     /// For a relapsed parent whose children are ready again. `None` once it has been ready for the recovery time, and
@@ -77,8 +82,8 @@ impl Case<'_> {
         }
     }
 
-    pub(super) fn read_own_pods(&self) -> Decision {
-        Decision { read_pods_of: [self.key.clone()].into(), ..Decision::default() }
+    pub(super) fn read_own_pods(&self) -> RolloutDecision {
+        RolloutDecision { read_pods_of: [self.key.clone()].into(), ..RolloutDecision::default() }
     }
 
     /// A Unix time. If the Pods cannot be read, each failure counts as a crash until the revision is proven.

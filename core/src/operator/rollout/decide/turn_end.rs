@@ -16,7 +16,9 @@
 //!   with a success become sentinels, and so does each that pauses in its slot.
 
 use super::relapse::Recovery;
-use super::{Blame, Case, Decision, Duration, Duty, Evidence, Notes, Pods, Role, RolloutEnding, RolloutPhase, Trial};
+use super::{
+    Blame, Case, Duration, Duty, Evidence, Notes, Pods, Role, RolloutDecision, RolloutEnding, RolloutPhase, Trial,
+};
 use super::{RolloutState, SENTINELS, Slot, UNKNOWN_REVISION};
 use crate::operator::readiness::Readiness;
 use alloc::format;
@@ -31,7 +33,7 @@ enum TurnEnd {
 }
 
 impl Case<'_> {
-    pub(super) fn end_in_turn(&self, phase: RolloutPhase, trial: Trial, ending: &RolloutEnding) -> Decision {
+    pub(super) fn end_in_turn(&self, phase: RolloutPhase, trial: Trial, ending: &RolloutEnding) -> RolloutDecision {
         let trial = self.trial_after(trial, ending);
         match self.turn_end(trial, ending) {
             TurnEnd::Unready => self.keep_slot(phase, trial, None),
@@ -87,20 +89,20 @@ impl Case<'_> {
         trial.pods == Pods::Required && !has_pods && !is_excused()
     }
 
-    fn keep_slot_without_pods(&self, phase: RolloutPhase, trial: Trial) -> Decision {
+    fn keep_slot_without_pods(&self, phase: RolloutPhase, trial: Trial) -> RolloutDecision {
         let command = self.rules.release_command(&self.parent.kubectl_name);
         let message = format!(
             "it has no Pods to show whether the revision works, so it keeps its slot; to release it: {command}"
         );
         let obstacle = Some(Readiness::in_progress("RolloutStopped", message));
-        Decision { obstacle, ..self.keep_slot(phase, trial, Some(self.rules.recheck_interval())) }
+        RolloutDecision { obstacle, ..self.keep_slot(phase, trial, Some(self.rules.recheck_interval())) }
     }
 
     /// Lets the turn go on, unless it ends a doubt. `recheck` is the delay after which the parent has to run again.
-    fn keep_slot(&self, phase: RolloutPhase, trial: Trial, recheck: Option<Duration>) -> Decision {
+    fn keep_slot(&self, phase: RolloutPhase, trial: Trial, recheck: Option<Duration>) -> RolloutDecision {
         let is_in_doubt = phase == RolloutPhase::Progressing && trial.blame == Blame::InDoubt;
         if !is_in_doubt {
-            return Decision { recheck, ..self.enter_without_edit(phase, trial) };
+            return RolloutDecision { recheck, ..self.enter_without_edit(phase, trial) };
         }
 
         let time_left = self.timeout_left(self.parent.state_since());
@@ -109,16 +111,16 @@ impl Case<'_> {
             // The revision works for others, so the fault is the parent's own. An overdue parent with that blame holds
             // no slot, raises no alert, and does not go first in the next release.
             let trial = Trial { blame: Blame::Parent, slot: Slot::Regular, ..trial };
-            return Decision { recheck, ..self.enter_without_edit(RolloutPhase::Repairing, trial) };
+            return RolloutDecision { recheck, ..self.enter_without_edit(RolloutPhase::Repairing, trial) };
         }
 
         // No event marks the end of the timeout, or the proof.
         let recheck = recheck.or(time_left).or(Some(self.rules.repair_timeout()));
-        Decision { recheck, ..self.enter_without_edit(phase, trial) }
+        RolloutDecision { recheck, ..self.enter_without_edit(phase, trial) }
     }
 
     /// Lets the parent wait again. Its children may be of any revision, so it has completed none.
-    pub(super) fn give_up_slot(&self, ending: &RolloutEnding) -> Decision {
+    pub(super) fn give_up_slot(&self, ending: &RolloutEnding) -> RolloutDecision {
         let has_skipped = matches!(ending, RolloutEnding::Complete { has_skipped: true, .. });
         let Notes { children, fields, workloads, unready_since, .. } = self.waiting_notes(None);
         let mut notes = Notes { has_skipped, children, fields, workloads, unready_since, ..Notes::default() };
@@ -132,7 +134,7 @@ impl Case<'_> {
         self.store(RolloutState { completed: UNKNOWN_REVISION.into(), ..state })
     }
 
-    fn complete(&self, trial: Trial) -> Decision {
+    fn complete(&self, trial: Trial) -> RolloutDecision {
         // Pods say nothing about the revision if all of them belong to workloads that it has not applied.
         let has_only_other_pods = self.parent.has_pods() && !self.parent.has_applied_pods();
         let has_tried_revision = self.parent.can_try_revision() && !has_only_other_pods;

@@ -1,7 +1,7 @@
 //! What a parent reports while it waits for a slot. It is not ready if the wait withholds a change or a repair.
 //! Its `notes` describe it as it was when it began to wait.
 
-use super::{Case, ChildWrite, Decision, Notes, RolloutEvent, RolloutPhase};
+use super::{Case, ChildWrite, Notes, RolloutDecision, RolloutEvent, RolloutPhase};
 use crate::operator::readiness::Readiness;
 use alloc::format;
 use alloc::string::String;
@@ -13,11 +13,11 @@ const AWAITING_ROLLOUT: &str = "AwaitingRollout";
 const AWAITING_REPAIR: &str = "AwaitingRepair";
 
 impl Case<'_> {
-    pub(super) fn wait(&self, notes: Notes, event: &RolloutEvent) -> Decision {
+    pub(super) fn wait(&self, notes: Notes, event: &RolloutEvent) -> RolloutDecision {
         let missing = self.parent.missing_children(&notes).map(String::from).collect();
         let obstacle = self.obstacle(&notes, event);
         let recheck = notes.unready_since.and_then(|since| self.timeout_left(since));
-        Decision { obstacle, missing, recheck, ..self.enter(self.parent.waiting_phase(), notes) }
+        RolloutDecision { obstacle, missing, recheck, ..self.enter(self.parent.waiting_phase(), notes) }
     }
 
     /// Why the parent is not ready, whatever its children say. It names the first thing that is withheld.

@@ -226,7 +226,7 @@ impl Fixture {
     }
 
     /// Decides, and loses the write.
-    fn decide_only(&mut self, event: &RolloutEvent) -> Decision {
+    fn decide_only(&mut self, event: &RolloutEvent) -> RolloutDecision {
         let candidate = self.candidate();
         let key = self.key.clone();
         self.with_slots(|slots, census| census.decide(&key, &candidate, event, slots))
@@ -241,7 +241,7 @@ impl Fixture {
     }
 
     /// Decides twice, as the runtime does, and stores the state.
-    fn decide(&mut self, event: RolloutEvent) -> Decision {
+    fn decide(&mut self, event: RolloutEvent) -> RolloutDecision {
         let first = self.decide_only(&event);
         let decision = self.decide_only(&event);
         assert_eq!(format!("{first:?}"), format!("{decision:?}"));

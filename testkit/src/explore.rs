@@ -69,7 +69,7 @@ use std::time::Duration;
 /// | `clean` | Nothing panics, the writes end (`max_writes`), and no key fails after the last step or until it is deleted. `.expect_failure("default/invalid")` allows keys. | a write that triggers itself |
 /// | `restart/STEP` | A restart or one more reconcile changes nothing. A requeue of up to 200 s counts as polling; a longer one does not hide a missed change. | an untracked read, a missing `owns`, a time in a child, two parents that write one object |
 /// | `repeat/STEP` | The runs agree on which objects exist, on deletes, and on the order of a child's lists. | a list from a `HashMap` |
-/// | `history/STEP` | The state is the one that the test's objects and edits give when created afresh. No child is deleted because a named input is late, and the last deletion ends. | no `prune_children`, a condition that is never cleared |
+/// | `history/STEP` | The state is the one that the test's objects and edits give when created afresh. No child is deleted because a named input is late, and the last deletion ends. | a leftover child, a condition that is never cleared |
 /// | `warning/STEP` | The server sends no warning. | a status field that the CRD prunes |
 /// | `status-loop/STEP` | No status keeps running its reconciler, unless a part of it is [ignored](Self::ignore). | the current time in a status |
 ///

@@ -108,8 +108,8 @@ pub enum Observed<'a> {
     ///
     /// - A setting without effect, in [the environment](crate::Config::ignored) or in an
     ///   [`InformerSpec`](crate::informers::informer::InformerSpec), or a controller's `workers(0)`.
-    /// - A source that was added to a running controller, and is late to sync, has only one shard, or has several
-    ///   namespaces of a member cluster.
+    /// - A source that was added to a running controller, and is late to sync, or has several namespaces of a member
+    ///   cluster.
     /// - A cache that is slow to catch up for a new leader, and whether the controllers wait for that cache.
     /// - A member cluster's cache that may lack a write.
     /// - Very many reconciles at once, or a status field that each reconcile changes.

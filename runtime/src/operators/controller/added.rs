@@ -76,6 +76,12 @@ impl ControllerCore {
         if status.ending().is_some() && !self.is_stopping() {
             return Err(refused("the informer has stopped"));
         }
+        if informer.0.scope().shard.is_some() {
+            return Err(refused(
+                "the objects of other shards would look deleted; remove InformerSpec::shard, and divide the work with \
+                 Manager::sharded or Operator::sharded",
+            ));
+        }
         let context = SourceContext { added: Some(id), ..SourceContext::new(self, Trigger::Added, &*informer.0) };
         let (registration, handler) = attach(context);
         registration.add_listener(Arc::clone(&self.signal));
@@ -105,16 +111,6 @@ impl ControllerCore {
     }
 
     fn warn_if_unsuitable(&self, cache: &dyn AnyCache) {
-        // Before the start this is refused. Here it only warns, because released programs may rely on it.
-        if cache.scope().shard.is_some() {
-            self.observe(&Observed::Ignored(&format!(
-                "controller {}: the added source {} has only one shard, so the objects of other shards cause no \
-                 reconcile and look deleted; remove InformerSpec::shard, and divide the work with Manager::sharded or \
-                 Operator::sharded",
-                self.name,
-                cache.status().subject
-            )));
-        }
         if cache.shared().is_member && cache.namespaces().is_some() {
             self.observe(&Observed::Ignored(&format!(
                 "controller {}: the added source {} has several namespaces, so a key that writes to it waits while that \

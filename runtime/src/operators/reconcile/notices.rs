@@ -1,6 +1,4 @@
 //! Passes the machine's notices to the queue, the observer, the log and the plan.
-//!
-//! Users' log filters name the released targets, so those are stated.
 
 use super::host::Host;
 use super::run::RunState;

@@ -280,14 +280,14 @@ fn debounce_delays_events_but_not_the_initial_list_or_enqueue_all() {
 }
 
 #[test]
-fn added_source_with_a_shard_causes_a_warning() {
+fn added_source_with_a_shard_is_refused() {
     with_cluster(|cluster| {
         let (running, _) = cluster.start(cluster.sites());
         running.owns(&cluster.factory.informer::<ConfigMap>()).unwrap();
-        assert_eq!(cluster.reported("has only one shard"), 0);
         let half = cluster.factory.informer_with(InformerSpec::<ConfigMap>::new().shard("0/2".parse().unwrap()));
-        running.owns(&half).unwrap();
-        running.watches_fn(&half, |_| None).unwrap();
-        assert_eq!(cluster.reported("has only one shard"), 2);
+        for added in [running.owns(&half), running.watches_fn(&half, |_| None)] {
+            let error = added.err().unwrap().to_string();
+            assert!(error.contains("the objects of other shards would look deleted"), "{error}");
+        }
     });
 }

@@ -13,6 +13,7 @@ withdrawals_on_1_34() {
 }
 required "shared fields on Kubernetes 1.34" withdrawals_on_1_34
 required "differential test, last release" result_of "differential test, last release"
+step "semver" result_of "semver"
 long models step "core: tests, with sorted maps and all cases" env INFORMER_ALL_CASES=1 cargo test -q -p informer-core --no-fail-fast
 long builds step "kube: example" cargo run -q --example kube_operator
 long builds step "kube 4: tests" env CARGO_TARGET_DIR=target GOMODCACHE="$(go env GOMODCACHE 2>/dev/null)" \

@@ -1,6 +1,6 @@
 # Long tests on a live cluster or a real node, and those of the webhooks.
 
-long live required "live cluster, other tests" live_tests live:: --skip ::slow_ --skip previous_release --skip release_2aa2b9c
+long live required "live cluster, other tests" live_tests live:: --skip ::slow_ --skip previous_release
 gateway_api_tests() {
     local assets module=sigs.k8s.io/gateway-api@v1.4.0
     assets=$(peers/apiserver/build --where) && go mod download $module || return

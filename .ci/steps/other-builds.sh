@@ -1,5 +1,5 @@
 # Checks that need a build of their own, and do not depend on timing.
-# `tests.sh` reports the result of "packages", and `releases.sh` that of "semver".
+# `tests.sh` reports the result of "packages", and `kube.sh` that of "semver".
 
 long models step "thread interleavings" .ci/schedules
 long builds step "lowest direct dependencies" .ci/lowest-versions

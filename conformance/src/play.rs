@@ -59,10 +59,6 @@ impl Runtime {
         [Runtime::Virtual, Runtime::VirtualDeltaFifo, Runtime::Tokio, Runtime::Blocking, Runtime::Smol].into_iter()
     }
 
-    /// Every runtime except [`Smol`](Self::Smol).
-    #[deprecated = "use Runtime::all(), which includes smol"]
-    pub const ALL: [Runtime; 4] = [Runtime::Virtual, Runtime::VirtualDeltaFifo, Runtime::Tokio, Runtime::Blocking];
-
     /// Returns the name that outcomes use for this runtime.
     pub const fn name(self) -> &'static str {
         match self {

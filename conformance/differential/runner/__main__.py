@@ -29,8 +29,7 @@ def main() -> int:
     old = tools.build(arguments.old)
     new = tools.build(arguments.new)
     corrections = Corrections.load(old.name) if new.name == tools.TREE else Corrections(old.name, {})
-    playable = [name for name, history in HISTORIES.items() if {old.name, new.name}.isdisjoint(history.not_on)]
-    names = [name for name in playable if re.search(arguments.only, name)]
+    names = [name for name in HISTORIES if re.search(arguments.only, name)]
     if not names:
         parser.error(f"no history matches {arguments.only}")
 

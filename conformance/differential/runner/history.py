@@ -12,18 +12,16 @@ Steps = Callable[[Site], None]
 class History:
     steps: Steps
     setup: Setup
-    # The releases that cannot play it, as when its program does not compile against them.
-    not_on: tuple[str, ...]
 
 
 HISTORIES: dict[str, History] = {}
 
 
-def history(setup: Setup, not_on: tuple[str, ...] = ()) -> Callable[[Steps], Steps]:
+def history(setup: Setup) -> Callable[[Steps], Steps]:
     """Registers a function under its name. The operator is running when the function is called."""
 
     def register(steps: Steps) -> Steps:
-        HISTORIES[steps.__name__] = History(steps, setup, not_on)
+        HISTORIES[steps.__name__] = History(steps, setup)
         return steps
 
     return register

@@ -4,7 +4,7 @@
 use informer_conformance::expect::{ClientGo, RequestMatcher};
 use informer_conformance::queue::compare_queue;
 use informer_conformance::queue_runner::play;
-use informer_conformance::recorded::{Peer, differences};
+use informer_conformance::recorded::{CLIENT_GO, differences};
 use informer_conformance::scenario::{Scenario, ScenarioFile, Verb, When};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -95,7 +95,7 @@ fn limited_responses_do_not_exceed_expected_request_count() {
 fn client_go_outcomes() -> PathBuf {
     match std::env::var_os("INFORMER_CLIENT_GO_OUTCOMES") {
         Some(folder) => folder.into(),
-        None => Path::new(env!("CARGO_MANIFEST_DIR")).join(Peer::ClientGo.name()),
+        None => Path::new(env!("CARGO_MANIFEST_DIR")).join(CLIENT_GO),
     }
 }
 
@@ -117,7 +117,7 @@ fn client_go_fields_agree_with_recorded_outcomes() {
     let mut failures = Vec::new();
     for file in every_scenario() {
         let name = file.name();
-        let recorded = differences(&file, Peer::ClientGo, &folder).unwrap_or_else(|error| panic!("{error}"));
+        let recorded = differences(&file, &folder).unwrap_or_else(|error| panic!("{error}"));
         match (file.client_go(), recorded) {
             (_, None) => failures.push(format!("{name}: no outcome in {}; {hint}", folder.display())),
             (None, Some(found)) => failures.push(format!("{name}: no clientGo field; {hint}; it differs in {found:?}")),
@@ -155,7 +155,7 @@ fn every_difference_to_client_go_is_documented() {
 #[test]
 fn every_recorded_outcome_belongs_to_a_scenario() {
     let names: Vec<_> = every_scenario().iter().map(|file| format!("{}.json", file.name())).collect();
-    for file in files(Peer::ClientGo.name()) {
+    for file in files(CLIENT_GO) {
         let last = file.file_name().unwrap().to_str().unwrap();
         assert!(names.iter().any(|name| name == last), "{}: no scenario of that name", file.display());
     }

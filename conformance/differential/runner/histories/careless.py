@@ -58,7 +58,7 @@ def ready_is_another_operators(site: Site) -> None:
     site.checkpoint("started", None)
 
 
-@history(Setup("without-crd", other_crds=("App",)), not_on=("2aa2b9c",))
+@history(Setup("without-crd", other_crds=("App",)))
 def paused_operator_does_not_follow_edit(site: Site) -> None:
     site.operator.stop()
     site.create_app("theirs")
@@ -70,7 +70,7 @@ def paused_operator_does_not_follow_edit(site: Site) -> None:
     site.checkpoint("edited", None)
 
 
-@history(Setup("mirror"), not_on=("2aa2b9c",))
+@history(Setup("mirror"))
 def leader_task_reads_slow_member(site: Site) -> None:
     site.create(CONFIG_MAP, "wanted", {}, site.create_namespace("member"))
     site.create(CONFIG_MAP, "wanted", {})
@@ -81,7 +81,7 @@ def leader_task_reads_slow_member(site: Site) -> None:
         site.checkpoint("swept", lambda: not site.get(CONFIG_MAP, "orphan"))
 
 
-@history(Setup("chart"), not_on=("2aa2b9c",))
+@history(Setup("chart"))
 def parent_with_claims_leaves_flux(site: Site) -> None:
     labels = {"kustomize.toolkit.fluxcd.io/name": "shop", "kustomize.toolkit.fluxcd.io/namespace": "shop"}
     site.create(site.apps, "db", {"metadata": {"labels": labels}, "spec": {"features": ["storage", "fixed-selector"]}})

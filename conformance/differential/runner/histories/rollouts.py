@@ -14,7 +14,7 @@ FLEET = Setup("fleet")
 RELAPSE_TIME = 30
 
 
-@history(FLEET, not_on=("2aa2b9c",))
+@history(FLEET)
 def late_failures_are_scaled_to_zero(site: Site) -> None:
     create_fleet(site, a="web", b="web", c="web")
     deploy(site, "2-stuck")
@@ -32,7 +32,7 @@ def late_failures_are_scaled_to_zero(site: Site) -> None:
     site.checkpoint("scaled", None)
 
 
-@history(FLEET, not_on=("2aa2b9c",))
+@history(FLEET)
 def rollback_with_parent_that_never_ran(site: Site) -> None:
     create_fleet(site, a="web", b="web", c="stuck")
     deploy(site, "2")
@@ -42,7 +42,7 @@ def rollback_with_parent_that_never_ran(site: Site) -> None:
     site.checkpoint("rolled-back", lambda: has_revision(site, "1"))
 
 
-@history(FLEET, not_on=("2aa2b9c",))
+@history(FLEET)
 def rollback_with_parent_that_broke_later(site: Site) -> None:
     create_fleet(site, a="web", b="web", c="web")
     deploy(site, "2")

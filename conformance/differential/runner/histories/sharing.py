@@ -9,7 +9,7 @@ from ..site import Setup, Site
 GUEST = Setup("guest", other_crds=("Monitor",))
 
 
-@history(Setup("tenancy", scope="Cluster"), not_on=("2aa2b9c",))
+@history(Setup("tenancy", scope="Cluster"))
 def failed_child_skips_shared_label(site: Site) -> None:
     first = site.create_namespace("a")
     second = site.create_namespace("b")
@@ -24,7 +24,7 @@ def failed_child_skips_shared_label(site: Site) -> None:
     site.checkpoint("gone", lambda: not site.all(site.apps) and not site.all(CONFIG_MAP))
 
 
-@history(Setup("members"), not_on=("2aa2b9c",))
+@history(Setup("members"))
 def members_join_and_leave(site: Site) -> None:
     member = {"annotations": {"example.com/member": "true"}}
     site.create_app("bystander")
@@ -36,7 +36,7 @@ def members_join_and_leave(site: Site) -> None:
     site.checkpoint("undecodable", lambda: site.ready("typo"))
 
 
-@history(Setup("classes"), not_on=("2aa2b9c",))
+@history(Setup("classes"))
 def class_is_unknown(site: Site) -> None:
     for name, value in {"member": "Internal", "outsider": "External", "unknown": "Mesh"}.items():
         site.create_app(name, **{"class": value})
@@ -47,14 +47,14 @@ def class_is_unknown(site: Site) -> None:
     site.checkpoint("edited", lambda: site.ready("member"))
 
 
-@history(GUEST, not_on=("2aa2b9c",))
+@history(GUEST)
 def rule_refuses_withdrawal_for_a_while(site: Site) -> None:
     site.create(site.monitors, "theirs", {"spec": {"interval": 1}})
     site.create_app("user", shared=shared_fields(site.monitors, {"admin": "user"}))
     site.checkpoint("shared", site.all_ready)
     site.patch(site.monitors, "theirs", {"spec": {"busy": True}})
     site.delete(site.apps, "user")
-    # Release d515ad4 gives up at its first retry after 15 s.
+    # An operator that gives up would do so at its first retry after 15 s.
     time.sleep(35)
     site.checkpoint("refused", lambda: site.ready("user") != "True")
     message = site.message("user")
@@ -63,7 +63,7 @@ def rule_refuses_withdrawal_for_a_while(site: Site) -> None:
     site.checkpoint("allowed", lambda: not site.all(site.apps))
 
 
-@history(GUEST, not_on=("2aa2b9c",))
+@history(GUEST)
 def invalid_edit_moves_shared_field(site: Site) -> None:
     labels = {"app": "theirs"}
     pod = {"securityContext": {}, "containers": [{"name": "web", "image": "web:1"}]}

@@ -30,8 +30,7 @@ def upgrade_with_copied_marks(site: Site) -> None:
     upgrade_and_roll_back(site)
 
 
-# 2aa2b9c adds the marks that later releases leave out, which restarts Pods. The changelog warns of that.
-@history(Setup("chart"), not_on=("2aa2b9c",))
+@history(Setup("chart"))
 def rollback_with_copied_marks(site: Site) -> None:
     create_marked_apps(site)
     site.checkpoint("created", site.all_ready)

@@ -17,13 +17,6 @@ const HISTORIES: &[History] = &[
 
 const TAKEOVERS: &[History] = &[("alternating", releases_alternate_during_a_good_rollout, RECONCILER)];
 
-/// These need a release that lets a tenant's fault stop a rollout, and does not report `RolloutBlocked`.
-const TAKEOVERS_WITH_2AA2B9C: &[History] = &[
-    ("left-typo", previous_release_has_left_a_tenant_in_the_slot, RECONCILER),
-    ("left-secret", previous_release_has_left_a_relapse_without_a_secret, RECONCILER),
-    ("stopped", previous_release_keeps_a_broken_one_stopped_and_rolls_it_back, RECONCILER),
-];
-
 /// One parent has the default slot.
 const ONE_STOPPED: &[(&str, usize)] = &[("Progressing False", 1), ("Waiting True", 3)];
 
@@ -38,12 +31,6 @@ fn good_release_gets_past_careless_tenants() {
 #[ignore = "needs a live cluster, and INFORMER_RELEASED from conformance/released"]
 fn previous_release_and_this_one_take_over_from_each_other() {
     run_side_by_side(TAKEOVERS);
-}
-
-#[test]
-#[ignore = "needs a live cluster, and INFORMER_RELEASED from `conformance/released 2aa2b9c`"]
-fn release_2aa2b9c_and_this_one_take_over_stopped_rollouts() {
-    run_side_by_side(TAKEOVERS_WITH_2AA2B9C);
 }
 
 /// No test outlasts its repair timeout.
@@ -181,28 +168,6 @@ fn new_image_without_a_new_revision_is_reported(fleet: &mut Fleet) {
     assert_eq!(warnings(fleet), 1);
 }
 
-fn previous_release_has_left_a_tenant_in_the_slot(fleet: &mut Fleet) {
-    fleet.install(4);
-    fleet.stop();
-    fleet.site.edit("db2", json!({"image": "broken"}));
-    fleet.deploy_previous("v2");
-    fleet.reach(ONE_STOPPED);
-    fleet.deploy(quick("v2"));
-    fleet.reach(&[("Repairing False", 1), ("Complete True", 3)]);
-}
-
-fn previous_release_has_left_a_relapse_without_a_secret(fleet: &mut Fleet) {
-    fleet.install(4);
-    give_password(fleet, "db0");
-    fleet.site.edit("db3", json!({"paused": true}));
-    fleet.deploy_previous("v2");
-    fleet.reach(&[("Waiting Unknown", 1), ("Complete True", 3)]);
-    fleet.delete(Secret::resource(), "db0");
-    fleet.reach(&[("Waiting Unknown", 1), ("Progressing False", 1), ("Complete True", 2)]);
-    fleet.deploy(patient("v3"));
-    fleet.reach(&[("Waiting Unknown", 1), ("Waiting False", 1), ("Complete True", 2)]);
-}
-
 fn releases_alternate_during_a_good_rollout(fleet: &mut Fleet) {
     fleet.install(4);
     fleet.set_pods(&fleet.all(), "v2", PodState::Pending);
@@ -220,16 +185,4 @@ fn releases_alternate_during_a_good_rollout(fleet: &mut Fleet) {
         fleet.reach(&Vec::from_iter(expected.into_iter().filter(|(_, count)| *count > 0)));
         assert_eq!(fleet.ever_had("v2").len(), done + holders);
     }
-}
-
-fn previous_release_keeps_a_broken_one_stopped_and_rolls_it_back(fleet: &mut Fleet) {
-    fleet.install(4);
-    fleet.deploy(quick("broken"));
-    fleet.site.await_ready("db3", "RolloutBlocked");
-    fleet.deploy_previous("broken");
-    until("its reconciles", || fleet.all().iter().all(|name| !fleet.site.ready(name).contains("RolloutBlocked")));
-    fleet.reach(ONE_STOPPED);
-    fleet.deploy_previous("v1");
-    fleet.reach(&[("Complete True", 4)]);
-    assert_eq!(fleet.ever_had("broken"), names(["db0"]));
 }

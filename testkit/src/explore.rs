@@ -78,7 +78,7 @@ use std::time::Duration;
 ///
 /// - a child that is kept, skipped, create-only, run once or has released fields, and what may follow from it; in hand-written
 ///   code, for claims, volumes, Namespaces, Jobs and ControllerRevisions;
-/// - the children of a reconcile that fails, waits or is paused;
+/// - the children of a reconcile that fails, waits or pauses, if others of its controller complete;
 /// - in a controller that never prunes, the children of a parent that seems to wait: an object that it reads has gone missing, it
 ///   has begun to poll, it has a field like `paused`, or its spec gives no child afresh;
 /// - whatever waits for a workload to become ready, except `Ready`, `Available` and `status.ready`.

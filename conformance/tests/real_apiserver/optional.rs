@@ -76,17 +76,17 @@ impl Scene {
         let reconciling = Arc::new(Mutex::new(()));
         let turn = Arc::clone(&reconciling);
         let controller = Controller::new(factory.informer_with(spec(PARENTS))).field_manager("test");
-        controller.manages(&monitors).manages(&factory.informer_with(spec(SECRETS))).start(move |key, cx| {
+        let controller = controller.manages(&monitors).manages(&factory.informer_with(spec(SECRETS)));
+        let reconciler = controller.reconcile(move |parent, cx| {
             let _turn = turn.lock().unwrap();
-            let Some(parent) = cx.get(&key) else { return Ok(Outcome::done()) };
             cx.apply_child(&parent, child(&SECRETS, parent.metadata().label("secret").unwrap()))?;
-            match cx.apply_child(&parent, child(&kind, key.name())) {
+            match cx.apply_child(&parent, child(&kind, parent.key().name())) {
                 Err(error) if error.is_not_installed() => {}
                 result => _ = result?,
             }
-            cx.prune_children(&parent)?;
-            Ok(Outcome::done())
+            Ok(End::complete())
         });
+        reconciler.start();
         let parent = json!({"metadata": {"name": "parent", "labels": {"secret": "first"}}});
         admin.must("POST", &PARENTS.path(Some(&namespace)), &parent.to_string());
         let handle = manager.handle();

@@ -1,5 +1,4 @@
 //! An operator whose ServiceAccount has a Role in each of two namespaces, and no cluster-wide rights.
-#![allow(deprecated)] // the fallback is for released forms, such as `start_with_object`
 
 use informer_blocking::RunningController;
 use informer_blocking::monitoring::Observed;
@@ -54,7 +53,7 @@ subjects: [{{kind: ServiceAccount, name: operator, namespace: default}}]
 /// Gives each Site the child that its label names, with the labels of its own namespace's Secret and of the shared one.
 fn start(sites: Informer<DynamicObject>) -> RunningController {
     let controller = Controller::new(sites).field_manager("test").manages_kind::<ConfigMap>();
-    controller.fetches::<Secret>().fetches_in::<Secret>("shared").start_with_object(|site, cx| {
+    let reconciler = controller.fetches::<Secret>().fetches_in::<Secret>("shared").reconcile(|site, cx| {
         let mut inputs = Vec::new();
         for namespace in [site.key().namespace(), "shared"] {
             let secret = cx.fetch::<Secret>(&Key::new(namespace, "input"))?;
@@ -62,9 +61,9 @@ fn start(sites: Informer<DynamicObject>) -> RunningController {
         }
         let child = json!({"metadata": {"name": site.metadata().label("child")}, "data": {"inputs": inputs.join(" ")}});
         cx.apply_child(&site, &serde_json::from_value::<ConfigMap>(child).unwrap())?;
-        cx.prune_children(&site)?;
-        Ok(Outcome::done())
-    })
+        Ok(End::complete())
+    });
+    reconciler.without_status().start()
 }
 
 #[test]

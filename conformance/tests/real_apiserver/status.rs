@@ -1,4 +1,4 @@
-//! `set_status`, and errors about Secrets, on a real server. The cases share one server, and each has its own namespace.
+//! Status writes, and errors about Secrets, on a real server. The cases share one server, and each has its own namespace.
 
 mod loops;
 mod versions;
@@ -22,147 +22,71 @@ const SITES: Resource = Resource::namespaced("status.test", "v1", "sites", "Site
 fn status_is_written_exactly_and_errors_hide_secrets() {
     let cluster = Cluster::real().unwrap();
     cluster.apply(&definition().to_string()).unwrap();
-    stated_field_of_earlier_code_goes_when_it_is_dropped(&cluster);
-    restored_status_is_claimed_once(&cluster);
-    dropped_keys_go_without_managed_fields_on_the_server(&cluster);
-    dropped_keys_go_without_managed_fields_in_the_cache(&cluster);
-    released_status_rests_and_loses_dropped_fields(&cluster);
+    unset_field_goes_whoever_has_written_it(&cluster);
+    removed_key_goes_without_managed_fields(&cluster);
     condition_is_removed_in_the_same_write(&cluster);
     later_change_needs_a_read_only_after_a_write_of_another_client(&cluster);
     hidden_conditions_of_a_pod_stay(&cluster);
     errors_have_no_value_of_a_secret(&cluster);
 }
 
-fn stated_field_of_earlier_code_goes_when_it_is_dropped(cluster: &Cluster) {
-    let stated =
+fn unset_field_goes_whoever_has_written_it(cluster: &Cluster) {
+    let stored =
         json!({"phase": "Ready", "error": "x", "map": {"a": 1, "b": 1}, "atomic": {"a": 1}, "keyed": [{"name": "a"}]});
     for (method, manager) in [("PATCH", "legacy"), ("APPLY", "legacy"), ("PATCH", "test"), ("APPLY", "test")] {
         let mut scene = Scene::site(cluster, &format!("status-{}-{manager}", method.to_lowercase()));
-        scene.write_status(method, manager, &stated);
+        scene.write_status(method, manager, &stored);
         scene.write_status("APPLY", "other", &json!({"theirs": 1, "map": {"theirs": 1}}));
-        assert_eq!(scene.state(&stated), "GET PATCH PATCH");
-        scene.assert_rests(&stated);
+        scene.assert_rests(&stored);
 
-        scene.restart();
-        let fewer = json!({"phase": "Ready", "map": {"a": 1}});
-        assert_eq!(scene.state(&fewer), "GET PATCH");
+        let fewer = json!({"error": null, "map": {"b": null}, "atomic": null, "keyed": null});
+        assert_eq!(scene.report_fields(&fewer), "PATCH");
         assert_eq!(scene.fields(), json!({"phase": "Ready", "theirs": 1, "map": {"a": 1, "theirs": 1}}));
         scene.assert_rests(&fewer);
-        scene.state(&json!({}));
-        assert_eq!(scene.fields(), json!({"theirs": 1, "map": {"theirs": 1}}));
-        scene.assert_rests(&json!({}));
     }
 }
 
-fn restored_status_is_claimed_once(cluster: &Cluster) {
-    let mut scene = Scene::site(cluster, "status-restored");
-    scene.write_status(
-        "PATCH",
-        "restore",
-        &json!({"observedGeneration": 1, "phase": "Ready", "error": "x", "late": 1}),
-    );
-    let stated = json!({"phase": "Ready", "error": "x"});
-    let fields = stated.clone();
-    let requests =
-        scene.run(move |cx, site| assert!(!cx.set_status(site, fields, []).unwrap(), "a claim is no change"));
-    assert_eq!(requests, "GET PATCH");
-    scene.assert_rests(&stated);
-    assert_eq!(scene.state(&json!({"phase": "Ready", "error": "x", "late": 1})), "GET PATCH");
-    scene.restart();
-    scene.state(&json!({"phase": "Ready"}));
-    assert_eq!(scene.fields(), json!({"phase": "Ready"}));
-}
-
-fn dropped_keys_go_without_managed_fields_on_the_server(cluster: &Cluster) {
-    let both = json!({"error": "x", "map": {"a": 1, "b": 1}});
-    let fewer = json!({"map": {"a": 1}});
-    for order in ["strip-state-restart", "state-strip", "state-strip-state-restart", "state-strip-restart-state"] {
-        let mut scene = Scene::site(cluster, &format!("status-{order}"));
+fn removed_key_goes_without_managed_fields(cluster: &Cluster) {
+    let lean = || InformerSpec::<DynamicObject>::of(SITES).without_managed_fields();
+    let stripped = Scene::site(cluster, "status-stripped");
+    stripped.strip_managed_fields();
+    for mut scene in [stripped, Scene::new(cluster, "status-lean-cache", SITES, json!({}), lean)] {
         scene.write_status("PATCH", "other", &json!({"theirs": 1, "map": {"theirs": 1}}));
-        for step in order.split('-') {
-            match step {
-                "strip" => scene.strip_managed_fields(),
-                "state" => drop(scene.state(&both)),
-                _ => scene.restart(),
-            }
-        }
-        scene.state(&fewer);
-        assert_eq!(scene.fields(), json!({"theirs": 1, "map": {"a": 1, "theirs": 1}}), "{order}");
+        let both = json!({"map": {"a": 1, "b": 1}});
+        scene.report_fields(&both);
+        scene.assert_rests(&both);
+        let fewer = json!({"map": {"b": null}});
+        scene.report_fields(&fewer);
+        assert_eq!(scene.fields(), json!({"theirs": 1, "map": {"a": 1, "theirs": 1}}));
         scene.assert_rests(&fewer);
-    }
-
-    // The first write is recorded although there was no status to claim before it.
-    let mut scene = Scene::site(cluster, "status-never-tracked");
-    scene.strip_managed_fields();
-    scene.state(&both);
-    scene.restart();
-    scene.state(&fewer);
-    assert_eq!(scene.fields(), fewer);
-
-    // No record is left at all.
-    scene.state(&json!({"map": {"a": 1, "b": 1}}));
-    scene.write_status("PATCH", "other", &json!({"theirs": 1}));
-    scene.strip_managed_fields();
-    scene.send("PATCH", "", &json!({"spec": {"changed": true}}));
-    scene.restart();
-    scene.state(&fewer);
-    assert_eq!(scene.fields(), json!({"theirs": 1, "map": {"a": 1}}));
-    scene.assert_rests(&fewer);
-}
-
-fn dropped_keys_go_without_managed_fields_in_the_cache(cluster: &Cluster) {
-    let spec = || InformerSpec::<DynamicObject>::of(SITES).without_managed_fields();
-    let mut scene = Scene::new(cluster, "status-lean-cache", SITES, json!({}), spec);
-    scene.write_status("PATCH", "legacy", &json!({"map": {"b": 1}}));
-    let both = json!({"map": {"a": 1, "b": 1}});
-    scene.state(&both);
-    scene.assert_rests(&both);
-    scene.restart();
-    let fewer = json!({"map": {"a": 1}});
-    scene.state(&fewer);
-    assert_eq!(scene.fields(), fewer);
-    scene.assert_rests(&fewer);
-}
-
-/// The previous release sent only merge patches of what differed, as `NAME-status`.
-fn released_status_rests_and_loses_dropped_fields(cluster: &Cluster) {
-    for is_tracked in [true, false] {
-        let mut scene = Scene::site(cluster, &format!("status-released-{is_tracked}"));
-        scene.write_status("PATCH", "legacy", &json!({"error": "x"}));
-        scene.write_status("PATCH", "test-status", &json!({"observedGeneration": 1, "map": {"a": 1, "b": 1}}));
-        if !is_tracked {
-            scene.strip_managed_fields();
-        }
-        scene.assert_rests(&json!({"error": "x", "map": {"a": 1, "b": 1}}));
-        scene.state(&json!({"map": {"a": 1}}));
-        assert_eq!(scene.fields(), json!({"map": {"a": 1}}));
     }
 }
 
 fn condition_is_removed_in_the_same_write(cluster: &Cluster) {
     let mut scene = Scene::site(cluster, "status-conditions");
     scene.write_status("APPLY", "other", &json!({"conditions": [{"type": "Other"}, {"type": "Degraded"}]}));
-    let conditions = [Condition::absent("Degraded"), Condition::new("Ready", true, "Test", "")];
-    assert_eq!(scene.set_status(json!({"phase": "Ready"}), &conditions), "GET PATCH");
-    assert_eq!(scene.condition_types(), ["Other", "Ready"]);
+    let conditions = [Condition::absent("Degraded"), Condition::new("Ours", true, "Test", "")];
+    assert_eq!(scene.report(json!({"phase": "Ready"}), &conditions), "GET PATCH");
+    assert_eq!(scene.condition_types(), ["Other", "Ours"]);
     scene.restart();
-    assert_eq!(scene.set_status(json!({"phase": "Ready"}), &conditions), "");
+    assert_eq!(scene.report(json!({"phase": "Ready"}), &conditions), "");
 
-    let conditions = [Condition::absent("Other"), Condition::absent("Ready")];
-    assert_eq!(scene.set_status(Value::Null, &conditions), "GET PATCH");
-    assert_eq!(scene.get()["status"], json!({"phase": "Ready", "observedGeneration": 1}));
+    let conditions = [Condition::absent("Other"), Condition::absent("Ours")];
+    assert_eq!(scene.report(Value::Null, &conditions), "GET PATCH");
+    assert_eq!(scene.get()["status"], json!({"phase": "Ready"}));
     scene.restart();
-    assert_eq!(scene.set_status(Value::Null, &conditions), "");
+    assert_eq!(scene.report(Value::Null, &conditions), "");
 }
 
 fn later_change_needs_a_read_only_after_a_write_of_another_client(cluster: &Cluster) {
     let mut scene = Scene::site(cluster, "status-later-change");
-    let ready = |is_ready: bool| [Condition::new("Ready", is_ready, "Test", "")];
+    let ready = |is_ready: bool| [Condition::new("Ours", is_ready, "Test", "")];
     let other = json!({"type": "Other", "severity": "Info"});
     scene.write_status("APPLY", "other", &json!({"conditions": [other], "map": {"theirs": 1}}));
-    assert_eq!(scene.set_status(json!({"error": "x", "map": {"a": 1}}), &ready(false)), "GET PATCH PATCH");
+    assert_eq!(scene.report(json!({"error": "x", "map": {"a": 1}}), &ready(false)), "GET PATCH");
     let requests = scene.run_without_catching_up(move |cx, site| {
-        assert!(cx.set_status(site, json!({"phase": "Ready"}), ready(true)).unwrap());
+        let patch = json!({"phase": "Ready", "error": null, "map": {"a": null}});
+        assert!(save(cx, site, &patch, &ready(true)));
     });
     assert_eq!(requests, "PATCH");
     let mut fields = scene.fields();
@@ -170,20 +94,20 @@ fn later_change_needs_a_read_only_after_a_write_of_another_client(cluster: &Clus
     assert_eq!(fields, json!({"conditions": null, "phase": "Ready", "map": {"theirs": 1}}));
 
     scene.write_status("APPLY", "third", &json!({"conditions": [{"type": "Third"}]}));
-    assert_eq!(scene.set_status(json!({"phase": "Ready"}), &ready(false)), "GET PATCH");
-    assert_eq!(scene.condition_types(), ["Other", "Ready", "Third"]);
+    assert_eq!(scene.report(json!({"phase": "Ready"}), &ready(false)), "GET PATCH");
+    assert_eq!(scene.condition_types(), ["Other", "Ours", "Third"]);
     scene.restart();
-    assert_eq!(scene.set_status(json!({"phase": "Ready"}), &ready(false)), "");
+    assert_eq!(scene.report(json!({"phase": "Ready"}), &ready(false)), "");
 }
 
 fn hidden_conditions_of_a_pod_stay(cluster: &Cluster) {
     let pod = json!({"containers": [{"name": "app", "image": "i"}], "schedulingGates": [{"name": "example.com/wait"}]});
     let mut scene = Scene::new(cluster, "status-pod", Pod::resource(), pod, InformerSpec::<MetadataOnly<Pod>>::new);
     assert_eq!(scene.condition_types(), ["PodScheduled"]);
-    scene.set_status(Value::Null, &[Condition::new("example.com/Ready", true, "Test", "")]);
+    scene.report(Value::Null, &[Condition::new("example.com/Ready", true, "Test", "")]);
     assert_eq!(scene.condition_types(), ["PodScheduled", "example.com/Ready"]);
     scene.restart();
-    scene.set_status(Value::Null, &[Condition::absent("example.com/Ready")]);
+    scene.report(Value::Null, &[Condition::absent("example.com/Ready")]);
     assert_eq!(scene.condition_types(), ["PodScheduled"]);
 }
 
@@ -251,6 +175,41 @@ fn definition() -> Value {
     }})
 }
 
+#[derive(Default, Deserialize, Serialize)]
+#[serde(default)]
+struct Fields {
+    phase: Value,
+    error: Value,
+    map: Value,
+    atomic: Value,
+    keyed: Value,
+    entries: Value,
+}
+
+/// Edits the [`Fields`] as the merge patch `patch` would, unless that is null, and saves the status.
+fn save<T: Object + Serialize>(cx: &Context<T>, parent: &Obj<T>, patch: &Value, conditions: &[Condition]) -> bool {
+    if !patch.is_null() {
+        let edit = |fields: &mut Fields| {
+            let mut json = json!(fields);
+            merge(&mut json, patch);
+            *fields = serde_json::from_value(json).unwrap();
+        };
+        cx.report(parent, edit).unwrap();
+    }
+    for condition in conditions {
+        cx.report_condition(condition.clone()).unwrap();
+    }
+    cx.save_status(parent).unwrap()
+}
+
+fn merge(target: &mut Value, patch: &Value) {
+    let Some(members) = patch.as_object() else { return target.clone_from(patch) };
+    for (name, value) in members {
+        merge(&mut target[name], value);
+        target.as_object_mut().unwrap().retain(|_, value| !value.is_null());
+    }
+}
+
 type Job<T> = Box<dyn FnOnce(&Context<T>, &Obj<T>) + Send>;
 
 /// One parent, and a controller with the field manager `test` that runs one job at a time.
@@ -296,13 +255,16 @@ impl<T: Object + Serialize> Scene<T> {
         let secrets = factory.informer_with(InformerSpec::<DynamicObject>::of(Secret::resource()).namespace(namespace));
         let parents = factory.informer_with((self.spec)().namespace(namespace));
         let job = Arc::clone(&self.job);
-        let running = Controller::new(parents).field_manager("test").manages(&secrets).start(move |key, cx| {
-            let job = job.lock().unwrap().take();
-            if let Some(job) = job {
-                job(&cx, &cx.get(&key).unwrap());
-            }
-            Ok(Outcome::done())
-        });
+        let reconciler =
+            Controller::new(parents).field_manager("test").manages(&secrets).reconcile(move |parent, cx| {
+                let job = job.lock().unwrap().take();
+                if let Some(job) = job {
+                    job(&cx, &parent);
+                }
+                // Nothing is pruned, and only a job writes the status.
+                Ok(End::paused())
+            });
+        let running = reconciler.without_status().start();
         factory.start();
         factory.synced(PATIENCE).unwrap();
         self.controller = Some((factory, running));
@@ -331,21 +293,21 @@ impl<T: Object + Serialize> Scene<T> {
         calls.map(|line| line.split(' ').next().unwrap()).collect::<Vec<_>>().join(" ")
     }
 
-    fn set_status(&self, fields: Value, conditions: &[Condition]) -> String {
+    fn report(&self, patch: Value, conditions: &[Condition]) -> String {
         let conditions = conditions.to_vec();
-        self.run(move |cx, parent| _ = cx.set_status(parent, fields, conditions).unwrap())
+        self.run(move |cx, parent| _ = save(cx, parent, &patch, &conditions))
     }
 
-    fn state(&self, fields: &Value) -> String {
-        self.set_status(fields.clone(), &[])
+    fn report_fields(&self, patch: &Value) -> String {
+        self.report(patch.clone(), &[])
     }
 
-    /// Asserts that stating `fields` sends nothing, also after a restart.
+    /// Asserts that reporting `fields` sends nothing, also after a restart.
     #[track_caller]
     fn assert_rests(&mut self, fields: &Value) {
-        assert_eq!(self.state(fields), "", "at rest in {}", self.proxy.config.namespace);
+        assert_eq!(self.report_fields(fields), "", "at rest in {}", self.proxy.config.namespace);
         self.restart();
-        assert_eq!(self.state(fields), "", "after a restart in {}", self.proxy.config.namespace);
+        assert_eq!(self.report_fields(fields), "", "after a restart in {}", self.proxy.config.namespace);
     }
 
     fn send(&self, method: &str, suffix: &str, body: &Value) -> Value {
@@ -368,11 +330,8 @@ impl<T: Object + Serialize> Scene<T> {
         assert_eq!(stripped["metadata"]["managedFields"], Value::Null);
     }
 
-    /// The stored status without `observedGeneration`.
     fn fields(&self) -> Value {
-        let mut status = self.get()["status"].take();
-        status.as_object_mut().unwrap().remove("observedGeneration");
-        status
+        self.get()["status"].take()
     }
 
     fn condition_types(&self) -> Vec<Value> {

@@ -93,12 +93,12 @@ fn key_page_shows_runs_reads_and_a_child_that_keeps_being_rewritten() {
     widgets.create("web", &serde_json::json!({"metadata": {"name": "shop"}})).unwrap();
     let controller =
         Controller::new(manager.factory().informer::<Widget>()).field_manager("test").manages(&maps).reads(&maps);
-    controller.start(move |key, cx| {
-        let Some(widget) = cx.get(&key) else { return Ok(Outcome::done()) };
-        let length = cx.read(&maps.lister(), &key)?.map_or(0, |map| map.text().len());
+    let reconciler = controller.reconcile(move |widget, cx| {
+        let length = cx.read(&maps.lister(), &widget.key().to_key())?.map_or(0, |map| map.text().len());
         cx.apply_child(&widget, &ConfigMap::new("shop", &"x".repeat(6.min(length + 1))))?;
-        Ok(Outcome::done())
+        Ok(End::complete())
     });
+    reconciler.start();
     let replica = Replica::spawn(manager.handle(), || manager.run());
     shows(&replica, "/status", "keeps rewriting ConfigMap web/shop: 6 writes in a row", 1);
     let page = get(&replica.handle, "/status/web/shop").1;
@@ -132,15 +132,12 @@ fn stuck_rollout_and_deleted_children_show_in_metrics_and_on_the_page() {
             .field_manager("test")
             .manages(&manager.factory().informer::<ConfigMap>())
             .ready_when(ConfigMap::resource(), rule)
-            .rollout(Rollout::new(revision));
-        controller.start(move |key, cx| {
-            let widget = cx.get(&key).unwrap();
-            if cx.may_roll_out(&widget)? {
-                cx.apply_child(&widget, &ConfigMap::new(&format!("{}-{revision}", key.name()), revision))?;
-                cx.prune_children(&widget)?;
-            }
-            Ok(Outcome::done())
+            .rollout(Rollout::new(revision).max_parents(1));
+        let reconciler = controller.reconcile(move |widget, cx| {
+            cx.apply_child(&widget, &ConfigMap::new(&format!("{}-{revision}", widget.key().name()), revision))?;
+            Ok(End::complete())
         });
+        reconciler.start();
         Replica::spawn(manager.handle(), || manager.run())
     };
     let first = start("v1");

@@ -19,7 +19,7 @@ pub(super) fn premature(run: &[Outcome]) -> impl Iterator<Item = (usize, Differe
             let input = awaited_input(&run[step - 1..], child)?;
             let how = format!("it was deleted while {input} was missing, and was created again once that existed");
             let cause = format!(
-                "the reconciler deletes a child because {input} is missing; return early, or use `cx.skip_child`"
+                "the reconciler deletes a child because {input} is missing; return `End::waiting`, or use `cx.skip_child`"
             );
             Some((step, Difference::new(child, how).because(cause)))
         })

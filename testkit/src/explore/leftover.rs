@@ -287,8 +287,8 @@ impl<F: AnyFactory> Check<'_, F> {
                 ),
                 (_, 0) if is_declared => (
                     "it exists, but does not".into(),
-                    "the reconciler no longer applies this child, but it is not pruned; if the child is to stay, use \
-                     `Child::keep`",
+                    "the reconciler no longer applies this child, but it is not pruned: that needs `End::complete`, \
+                     and for a child with data `may_prune`; if the child is to stay, use `Child::keep`",
                 ),
                 (_, 0) => (
                     "it exists, but does not".into(),

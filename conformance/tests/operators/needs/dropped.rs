@@ -2,7 +2,6 @@
 
 use super::*;
 use crate::one_way::condition;
-use informer_tokio::monitoring::Observed;
 use std::sync::Mutex;
 
 /// Counts what an operator does.
@@ -34,7 +33,8 @@ fn operator(sites: &Sites, counts: &Arc<Counts>) -> Operator {
             async move {
                 if record_of(&site).is_null() {
                     let record = format!("record-{}", counts.records.fetch_add(1, Ordering::SeqCst));
-                    cx.set_status(&site, Fields { record: Some(record) }, []).await?;
+                    cx.report(&site, |fields: &mut Fields| fields.record = Some(record))?;
+                    cx.save_status(&site).await?;
                 }
                 cx.apply_child(&site, crate::one_way::config_map(site.key().name(), "")).await?;
                 counts.reconciles.fetch_add(1, Ordering::SeqCst);
@@ -104,32 +104,4 @@ pub(super) fn assert_dropped_field_repeats_nothing(cluster: &Cluster) {
 #[test]
 fn dropped_field_is_named_and_repeats_no_outside_effect() {
     assert_dropped_field_repeats_nothing(&recording::simulated_cluster());
-}
-
-#[test]
-fn dropped_field_of_a_released_form_warns_once_and_set_status_succeeds() {
-    let _entered = RUNTIME.enter();
-    let sites = Sites::new("dropped");
-    let cluster = recording::simulated_cluster();
-    for manifest in [sites.crd_without("status", "record"), sites.object("shop", "a"), sites.object("shop", "b")] {
-        cluster.apply(&manifest).unwrap();
-    }
-    let warnings = Arc::new(Mutex::new(Vec::new()));
-    let sink = Arc::clone(&warnings);
-    let mut options = FactoryOptions::default();
-    options.observer = Some(Arc::new(move |observed: &Observed<'_>| {
-        if let Observed::Ignored(warning) = observed {
-            sink.lock().unwrap().push(warning.to_string());
-        }
-    }));
-    let factory = Factory::with_options(Client::connect(cluster.config()).unwrap(), options);
-    let controller = Controller::new(factory.informer_with(sites.spec()())).field_manager("dns");
-    let _running = controller.start(|key, cx| async move {
-        let Some(site) = cx.get(&key) else { return Ok(Outcome::done()) };
-        cx.set_status(&site, json!({"record": "r"}), []).await?;
-        Ok(Outcome::done())
-    });
-    assert_eq!(cluster.wait_idle(&factory).unwrap().problems, [""; 0]);
-    let warnings = warnings.lock().unwrap();
-    assert!(warnings.len() == 1 && warnings[0].contains("the server has dropped status.record"), "{warnings:?}");
 }

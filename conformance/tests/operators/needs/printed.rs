@@ -142,7 +142,7 @@ fn sharded_controller_declares_its_kinds_without_a_shard() {
 }
 
 #[test]
-fn released_forms_and_plain_informers_are_printed() {
+fn reconcilers_of_keys_and_plain_informers_are_printed() {
     let sites = Sites::new("printed");
     let resource = sites.resource();
     let operator = sites.base().without_leader_election().setup(move |manager| {

@@ -162,7 +162,10 @@ fn assert_reported_fields_survive(site: &Site) {
                     Some("error") => return Err("no quorum".into()),
                     Some("panic") => std::panic::resume_unwind(Box::new("no quorum")),
                     Some("paused") => return Ok(End::paused()),
-                    Some("stated") => _ = cx.set_status(&db, Fields { members: 5, ..Fields::default() }, []).await?,
+                    Some("saved") => {
+                        cx.report(&db, |status: &mut Fields| status.members = 5)?;
+                        cx.save_status(&db).await?;
+                    }
                     Some("objects") => cx.report_condition(Condition::new("Ready", false, "Corrupt", "no quorum"))?,
                     _ => cx.report(&db, |status: &mut Fields| status.members = 3)?,
                 }
@@ -181,7 +184,7 @@ fn assert_reported_fields_survive(site: &Site) {
         ("complete", "True Ready", 3),
         ("error", "False ReconcileFailed: no quorum", 3),
         ("paused", "Unknown Paused", 3),
-        ("stated", "True Ready", 5),
+        ("saved", "True Ready", 5),
         ("objects", "False Corrupt: no quorum", 5),
     ] {
         site.edit("a", json!({"end": end}));

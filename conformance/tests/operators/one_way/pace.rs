@@ -3,7 +3,7 @@
 use super::*;
 
 #[test]
-fn older_form_with_children_backs_off_for_a_key_without_an_object() {
+fn key_without_an_object_backs_off() {
     let site = Site::simulated();
     site.cluster.apply(&crd().to_string()).unwrap();
     let _entered = site.runtime.enter();
@@ -14,7 +14,7 @@ fn older_form_with_children_backs_off_for_a_key_without_an_object() {
         seen.lock().unwrap().push(failures);
         Duration::from_millis(1)
     });
-    let dbs = Controller::new(factory.informer::<Db>()).field_manager("test").manages_kind::<ConfigMap>();
+    let dbs = Controller::new(factory.informer::<Db>());
     let running = dbs.rate_limiter(limiter).start(|_, _| async { Err("down".into()) });
     factory.start();
     running.enqueue(Key::new("shop", "gone"));

@@ -253,32 +253,6 @@ fn forbidden_read_of_a_restored_parent_withdraws_nothing() {
 }
 
 #[test]
-fn older_form_deletes_children_under_a_role_without_get() {
-    let site = Site::simulated();
-    site.cluster.apply(&crd().to_string()).unwrap();
-    site.create("a", json!({}));
-    site.cluster.patch("dbs", "shop/a", &json!({"metadata": {"finalizers": [FINALIZER]}})).unwrap();
-    let _entered = site.runtime.enter();
-    let factory: Factory = site.cluster.factory().unwrap();
-    let dbs = Controller::new(factory.informer::<Db>()).field_manager("db-operator").manages_kind::<ConfigMap>();
-    let _controller = dbs.start(|key, cx| async move {
-        let db = cx.get(&key).unwrap();
-        if db.metadata.is_terminating() {
-            cx.delete_children(&db).await?;
-        } else {
-            cx.apply_child(&db, config_map("a", "ours")).await?;
-        }
-        Ok(Outcome::done())
-    });
-    factory.start();
-    until("the child", || !site.get("configmaps", "a").is_null());
-
-    site.cluster.inject(Fault::fail(403).method("GET").resource("dbs").name("a").always());
-    site.cluster.delete("dbs", "shop/a").unwrap();
-    until("the deletion of the child", || site.get("configmaps", "a").is_null());
-}
-
-#[test]
 fn failed_read_of_the_parent_at_the_deadline_leaves_no_shared_field() {
     for cleanup in [Cleanup::Completes, Cleanup::FailsTwice, Cleanup::DeletesChildren] {
         let scene = Scene::with_deadline(Site::simulated(), cleanup, json!({"shares": true}), Some(Duration::ZERO));

@@ -64,7 +64,7 @@ fn leader_that_is_stopping_keeps_the_lease_until_its_tasks_have_ended() {
 }
 
 #[test]
-fn standby_keeps_the_keys_of_deleted_parents_only_for_an_older_form() {
+fn standby_keeps_the_keys_of_deleted_parents_only_for_a_reconciler_of_keys() {
     const DELETED: usize = 200;
     let site = Site::simulated();
     site.cluster.apply(&crd().to_string()).unwrap();
@@ -81,7 +81,7 @@ fn standby_keeps_the_keys_of_deleted_parents_only_for_an_older_form() {
         async { Ok(End::complete()) }
     });
     let reconciler = reconciler.without_status().start();
-    let older = dbs().start(|_, _| async { Ok(Outcome::done()) });
+    let by_key = dbs().start(|_, _| async { Ok(Outcome::done()) });
     start(&site, manager);
 
     site.create("later", json!({}));
@@ -89,10 +89,10 @@ fn standby_keeps_the_keys_of_deleted_parents_only_for_an_older_form() {
         site.create(&name, json!({}));
         site.cluster.server(|server| server.delete(&Db::resource(), &Key::new("shop", &name)).unwrap());
     }
-    until("the older form to have every key", || older.queue_depth() == DELETED + 2);
+    until("the reconciler of keys to have every key", || by_key.queue_depth() == DELETED + 2);
     until("the sweep", || reconciler.queue_depth() < DELETED / 2);
 
     leader.stop();
-    until("the older form to run every key", || older.counts().done >= DELETED as u64 + 2);
+    until("the reconciler of keys to run every key", || by_key.counts().done >= DELETED as u64 + 2);
     until("the remaining parents to run", || reconciled.lock().unwrap().iter().eq(["initial", "later"]));
 }

@@ -277,10 +277,9 @@ mod live {
         kind.await_message(" Running");
         let migrate = || {
             kind.patch(json!({"status": {"id": "b-1", "phase": "Migrating"}}));
-            eventually("Ready to name the field and the option", || {
+            eventually("Ready to name the field and the cure", || {
                 let ready = condition(&kind.get(), "Ready").to_string();
-                let is_named =
-                    ready.contains("status.phase does not fit") && ready.contains("Reconciler::lenient_status");
+                let is_named = ready.contains("status.phase does not fit") && ready.contains("serde(other)");
                 if is_named { Ok(()) } else { Err(ready) }
             });
         };
@@ -291,12 +290,6 @@ mod live {
         kind.patch(json!({"spec": {"size": 2}}));
         until("the edit to be seen", || kind.get()["status"]["observedGeneration"] == 2);
         assert_eq!(kind.get()["status"]["size"], Value::Null);
-        running.stop().unwrap();
-
-        let running = kind.run::<T>(|it| it.rollout(Rollout::new("v1")).reconcile(resize).lenient_status());
-        let status = kind.await_message("b-1 Running");
-        assert_eq!(json!([status["id"], status["phase"], status["size"]]), json!(["b-1", "Migrating", 2]));
-        kind.assert_at_rest();
         running.stop().unwrap();
 
         let _running = kind.run(strict);

@@ -144,7 +144,8 @@ fn corrected_spec_replaces_a_rejected_field_if_the_status_has_a_required_one() {
 /// Stores a name before it creates the bucket of that name, as a careful reconciler or cleanup does.
 async fn record_then_create(db: Obj<Db>, cx: Context<Db>, created: Arc<AtomicBool>) -> Result<End, ReconcileError> {
     if db.status.as_ref().is_none_or(|status| status.bucket.is_none()) {
-        cx.set_status(&db, Fields { bucket: Some("b".into()), members: 1 }, []).await?;
+        cx.report(&db, |status: &mut Fields| *status = Fields { bucket: Some("b".into()), members: 1 })?;
+        cx.save_status(&db).await?;
     }
     created.store(true, Ordering::Relaxed);
     Ok(End::complete())

@@ -38,7 +38,8 @@ fn children(rng: &mut Rng) -> Vec<Value> {
         object("ConfigMap", "c", json!({"data": pick(data.clone())})),
         object("Atomic", "c", json!({"spec": {"list": pick(json!([[], [1, 2]])), "nested": pick(data)}})),
     ];
-    all.retain(|_| rng.below(8) > 0);
+    // Configuration is not pruned beside a workload that is not ready, and here none is.
+    all.retain(|child| rng.below(8) > 0 || child["kind"] == "Secret" || child["kind"] == "ConfigMap");
     all.iter_mut().for_each(remove_nulls);
     all
 }

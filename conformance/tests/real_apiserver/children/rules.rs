@@ -6,6 +6,12 @@ fn owner(of: &Value) -> Value {
     json!([{"apiVersion": of["apiVersion"], "kind": of["kind"], "name": of["metadata"]["name"], "uid": of["metadata"]["uid"], "controller": true}])
 }
 
+/// Each run of a cleanup reads the parent.
+#[track_caller]
+fn assert_only_reads(calls: &str) {
+    assert!(calls.split(' ').all(|method| method == "GET"), "{calls}");
+}
+
 #[test]
 #[ignore = "needs a real API server"]
 fn another_owners_object_is_never_taken_even_on_a_stale_cache() {
@@ -73,33 +79,35 @@ fn pruning_spares_kept_and_foreign_children_and_create_only_is_not_overwritten()
 #[test]
 #[ignore = "needs a real API server"]
 fn stale_or_terminating_parent_neither_prunes_nor_creates() {
-    let scene = Scene::new("children-stale", "Map");
+    let mut scene = Scene::new("children-stale", "Map");
+    scene.add_cleanup();
     scene.want(&[map("a", "", "")]).unwrap();
     scene.proxy.hold();
     scene.set_spec(json!({}));
     scene.catch_up();
     scene.set_spec(json!({"children": [map("a", "", "")]}));
-    assert_refused(scene.run_stale(), ErrorKind::TryAgain, "has changed on the server");
+    let error = scene.run_stale().unwrap_err();
+    assert!(error.starts_with(scene::AFTER_RECONCILER) && error.contains("has changed on the server"), "{error}");
 
-    scene.send("PATCH", "Map", "parent", json!({"metadata": {"finalizers": ["example.com/a"]}}));
     scene.send("DELETE", "Map", "parent", json!({"propagationPolicy": "Orphan"}));
     assert_refused(scene.want(&[map("b", "", "")]), ErrorKind::TryAgain, "its parent is being deleted");
-    assert_eq!(scene.want(&[]).unwrap(), "");
+    assert_only_reads(&scene.want(&[]).unwrap());
     scene.set_spec(json!({"cleanup": true}));
-    assert_eq!(scene.run().unwrap(), "");
-    scene.send("PATCH", "Map", "parent", json!({"metadata": {"finalizers": ["example.com/a"]}}));
-    assert_eq!(scene.run().unwrap(), "GET DELETE");
+    assert_only_reads(&scene.run().unwrap());
+    // The finalizer `orphan` goes.
+    scene.send("PATCH", "Map", "parent", json!({"metadata": {"finalizers": ["children.test/cleanup"]}}));
+    assert_eq!(scene.run().unwrap().replace("GET ", ""), "DELETE");
+    assert_eq!(scene.get("ConfigMap", "a"), Value::Null);
 }
 
 #[test]
 #[ignore = "needs a real API server"]
 fn delete_children_fails_until_they_are_gone() {
-    let scene = Scene::new("children-cleanup", "Map");
+    let mut scene = Scene::new("children-cleanup", "Map");
+    scene.add_cleanup();
     let service = object("Service", "s", json!({"spec": {"ports": [{"port": 80}]}}));
     scene.want(&[map("held", "", ""), service]).unwrap();
-    for (kind, name) in [("Map", "parent"), ("ConfigMap", "held")] {
-        scene.send("PATCH", kind, name, json!({"metadata": {"finalizers": ["example.com/a"]}}));
-    }
+    scene.send("PATCH", "ConfigMap", "held", json!({"metadata": {"finalizers": ["example.com/a"]}}));
     scene.send("DELETE", "ConfigMap", "held", json!({}));
     assert_refused(scene.run(), ErrorKind::TryAgain, "it is being deleted");
     scene.send("DELETE", "Map", "parent", json!({}));
@@ -109,7 +117,7 @@ fn delete_children_fails_until_they_are_gone() {
         assert_eq!(scene.get("Service", "s"), Value::Null);
     }
     scene.send("PATCH", "ConfigMap", "held", json!({"metadata": {"finalizers": null}}));
-    assert_eq!(scene.run().unwrap(), "");
+    assert_only_reads(&scene.run().unwrap());
 }
 
 #[test]
@@ -168,14 +176,14 @@ fn recreation_needs_the_option_and_a_valid_replacement() {
 
 #[test]
 #[ignore = "needs a real API server"]
-fn set_status_keeps_other_writers_conditions_in_map_and_atomic_lists() {
+fn status_keeps_other_writers_conditions_in_map_and_atomic_lists() {
     for kind in ["Map", "Atomic"] {
         let mut scene = Scene::new(&format!("status-{}", kind.to_lowercase()), kind);
         scene.proxy.hold();
         for (round, fields) in
             [json!({"a": 1, "b": {"x": 1, "y": 2}}), json!({"b": {"x": 1}}), json!({})].into_iter().enumerate()
         {
-            scene.set_spec(json!({"status": fields, "ready": round == 1}));
+            scene.set_spec(json!({"status": fields, "done": round == 1}));
             scene.catch_up();
             // The cache misses this write. In a map list it must not conflict with ours.
             let theirs = json!({"type": "Other", "status": round.to_string(), "lastProbeTime": "then"});
@@ -186,7 +194,7 @@ fn set_status_keeps_other_writers_conditions_in_map_and_atomic_lists() {
             let mut status = scene.get(kind, "parent")["status"].take();
             let mut expected = fields;
             let conditions = status.as_object_mut().unwrap().remove("conditions").unwrap();
-            (expected["theirs"], expected["observedGeneration"]) = (round.into(), (round + 2).into());
+            expected["theirs"] = round.into();
             assert_eq!((status, &conditions[0]), (expected, &theirs));
             assert_eq!(
                 (conditions[1]["status"] == "True", &conditions[1]["observedGeneration"]),

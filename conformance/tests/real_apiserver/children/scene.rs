@@ -3,8 +3,12 @@
 use super::{KINDS, definition, object, resource};
 use crate::harness::{PATIENCE, eventually};
 use informer_blocking::prelude::*;
-use informer_blocking::{MetadataOnly, RunningController};
+use informer_blocking::{MetadataOnly, Observed, RateLimiter, RunningController};
+use informer_core::controller::Verdict;
+use informer_runtime::operators::testing::AnyFactory;
 use informer_testkit::Cluster;
+use k8s_openapi::api::apps::v1::StatefulSet;
+use k8s_openapi::api::core::v1::{ConfigMap, PersistentVolumeClaim, Secret};
 use serde_json::{Value, json};
 use std::io::Write;
 use std::process::{Command, Stdio};
@@ -30,6 +34,9 @@ metadata: {name: children}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: children}
 subjects: [{kind: ServiceAccount, name: children, namespace: default}]
 ";
+
+/// How an error starts if the reconciler has succeeded, and a later step of the library has failed.
+pub(super) const AFTER_RECONCILER: &str = "after the reconciler";
 
 /// Starts a cluster with the custom resources and the controller's account.
 pub(super) fn new_cluster() -> Cluster {
@@ -64,10 +71,13 @@ pub(super) struct Scene {
     pub(super) selector: LabelSelector,
     pub(super) cache: Cache,
     pub(super) kinds: Vec<Resource>,
+    has_cleanup: bool,
     controller: Option<(Factory, RunningController)>,
     state: Arc<Mutex<State>>,
     /// The lines that the observer has received about children.
     log: Arc<Mutex<Vec<String>>>,
+    /// The changes of children that the observer has received.
+    changes: Arc<Mutex<Vec<String>>>,
     home: tempfile::TempDir,
 }
 
@@ -76,13 +86,48 @@ struct State {
     /// Unless this is set, the parent is reconciled only on request, so that a test controls the order of events.
     is_automatic: bool,
     is_requested: bool,
+    /// What the reconciler has returned, until the library has ended that reconcile.
+    returned: Option<Result<(), String>>,
     result: Option<Result<(), String>>,
     /// Children that are too large for the parent's spec.
     large: Vec<Value>,
     /// What `apply_child` has returned in the last reconcile.
     applied: Vec<Value>,
-    /// From `cx.child_changes`.
-    changes: Vec<String>,
+}
+
+impl State {
+    /// Runs `function` if a reconcile is due, and otherwise pauses, which sends nothing.
+    fn call(
+        &mut self,
+        function: Function,
+        parent: &Parent,
+        cx: &Context<DynamicObject>,
+    ) -> Result<End, ReconcileError> {
+        if !std::mem::take(&mut self.is_requested) && !self.is_automatic {
+            return Ok(End::paused());
+        }
+        let result = function(parent, cx, self);
+        self.returned = Some(result.as_ref().map(drop).map_err(|error| format!("{:?}: {error}", error.kind())));
+        Ok(result?)
+    }
+
+    fn end(&mut self, verdict: &Verdict) {
+        let Some(returned) = self.returned.take() else { return };
+        self.result = Some(returned.and(match verdict {
+            Verdict::Done | Verdict::RequeueAfter(_) => Ok(()),
+            failure => Err(format!("{AFTER_RECONCILER}: {failure:?}")),
+        }));
+    }
+}
+
+type Parent = Obj<DynamicObject>;
+type Function = fn(&Parent, &Context<DynamicObject>, &mut State) -> Result<End, Error>;
+
+#[derive(Default, serde::Deserialize, serde::Serialize)]
+#[serde(default)]
+struct Fields {
+    a: Value,
+    b: Value,
 }
 
 /// The member `option` has the names of the options, the pointers of released fields, and `immutable=POINTER`.
@@ -104,28 +149,36 @@ fn child(mut body: Value) -> Child {
     })
 }
 
-fn reconcile(key: &Key, cx: &Context<DynamicObject>, state: &mut State) -> Result<(), Error> {
-    let Some(parent) = cx.get(key) else { return Ok(()) };
+fn reconcile(parent: &Parent, cx: &Context<DynamicObject>, state: &mut State) -> Result<End, Error> {
     let spec = parent.parse::<Value>().unwrap()["spec"].take();
-    if spec["cleanup"] == true {
-        return cx.delete_children(&parent);
-    }
     state.applied.clear();
     let mut result = Ok(());
     for body in spec["children"].as_array().into_iter().flatten().chain(&state.large) {
         if body["option"] == "skip" {
-            let name = Key::new(key.namespace(), body["metadata"]["name"].as_str().unwrap());
+            let name = Key::new(parent.key().namespace(), body["metadata"]["name"].as_str().unwrap());
             cx.skip_child(&resource(body["kind"].as_str().unwrap()), &name)?;
         } else {
             // A child that fails does not keep the later ones from being tried.
-            let applied = cx.apply_child(&parent, child(body.clone()));
+            let applied = cx.apply_child(parent, child(body.clone()));
             result = result.and(applied.map(|applied| state.applied.push(applied.parse().unwrap_or_default())));
         }
     }
     result?;
-    cx.prune_children(&parent)?;
-    let Some(ready) = spec["ready"].as_bool() else { return Ok(()) };
-    cx.set_status(&parent, &spec["status"], [Condition::new("Ready", ready, "Test", "")]).map(drop)
+    if let Some(is_done) = spec["done"].as_bool() {
+        cx.report(parent, |fields: &mut Fields| *fields = serde_json::from_value(spec["status"].clone()).unwrap())?;
+        cx.report_condition(Condition::new("Done", is_done, "Test", ""))?;
+    }
+    Ok(End::complete())
+}
+
+/// It never completes, so the parent stays.
+fn clean_up(parent: &Parent, cx: &Context<DynamicObject>, state: &mut State) -> Result<End, Error> {
+    if parent.parse::<Value>().unwrap()["spec"]["cleanup"] == true {
+        cx.delete_children(parent)?;
+    } else {
+        _ = reconcile(parent, cx, state)?;
+    }
+    Ok(End::paused())
 }
 
 impl Scene {
@@ -145,9 +198,11 @@ impl Scene {
             selector: LabelSelector::default(),
             cache: Cache::Whole,
             kinds: KINDS.into_iter().filter(|child| child.namespaced == resource(kind).namespaced).collect(),
+            has_cleanup: false,
             controller: None,
             state: Arc::default(),
             log: Arc::default(),
+            changes: Arc::default(),
             home: tempfile::tempdir().unwrap(),
         };
         scene.create(&object(kind, "parent", json!({})));
@@ -165,6 +220,13 @@ impl Scene {
         self.restart();
     }
 
+    /// Gives the parent a finalizer, and restarts. The cleanup deletes the children if `spec.cleanup` is true.
+    pub(super) fn add_cleanup(&mut self) {
+        self.has_cleanup = true;
+        self.restart();
+        self.converge();
+    }
+
     pub(super) fn stop(&mut self) {
         if let Some((factory, _)) = self.controller.take() {
             factory.stop(PATIENCE).unwrap();
@@ -174,7 +236,14 @@ impl Scene {
     pub(super) fn restart(&mut self) {
         self.stop();
         let log = Arc::clone(&self.log);
+        let state = Arc::clone(&self.state);
+        let changes = Arc::clone(&self.changes);
         let options = FactoryOptions::observed(Arc::new(move |observed| {
+            match observed {
+                Observed::Reconcile(run) if run.key.name() == "parent" => state.lock().unwrap().end(&run.verdict),
+                Observed::ChildChanged { change, .. } => changes.lock().unwrap().push(change.to_string()),
+                _ => {}
+            }
             let line = observed.to_string();
             if line.starts_with("controller of") || line.contains("ownerReferences") {
                 log.lock().unwrap().push(line);
@@ -183,23 +252,28 @@ impl Scene {
         let factory = Factory::with_options(Client::connect(self.proxy.config.clone()).unwrap(), options);
         let mut controller = Controller::new(factory.informer_with(self.spec::<DynamicObject>(resource(self.kind))))
             .field_manager("test")
+            .only(|parent| parent.key().name() == "parent")
+            // A failed key is not retried, so a test sees whether anything else wakes it.
+            .rate_limiter(RateLimiter::from_fn(|_, _| Duration::from_secs(3_600)))
             .read_own_writes(Duration::from_millis(500));
         for kind in &self.kinds {
             controller = self.manage(controller, &factory, kind);
         }
-        let state = Arc::clone(&self.state);
-        let running = controller.start(move |key, cx| {
-            let mut state = state.lock().unwrap();
-            if key.name() != "parent" || !(state.is_automatic || state.is_requested) {
-                return Ok(Outcome::done());
-            }
-            let result = reconcile(&key, &cx, &mut state);
-            state.changes.extend(cx.child_changes().iter().map(ToString::to_string));
-            state.result = Some(result.as_ref().map(|_| ()).map_err(|error| format!("{:?}: {error}", error.kind())));
-            state.is_requested = false;
-            // A failed key is not retried, so a test sees whether anything else wakes it.
-            Ok(Outcome::done())
-        });
+        let call = |function: Function| {
+            let state = Arc::clone(&self.state);
+            move |parent, cx| state.lock().unwrap().call(function, &parent, &cx)
+        };
+        let mut reconciler = controller
+            .reconcile(call(reconcile))
+            .without_status()
+            .may_prune::<ConfigMap>()
+            .may_prune::<PersistentVolumeClaim>()
+            .may_prune::<Secret>()
+            .may_prune::<StatefulSet>();
+        if self.has_cleanup {
+            reconciler = reconciler.finalizer("children.test/cleanup", call(clean_up));
+        }
+        let running = reconciler.start();
         factory.start();
         factory.synced(PATIENCE).unwrap();
         self.controller = Some((factory, running));
@@ -247,8 +321,12 @@ impl Scene {
         self.state.lock().unwrap().large = children;
     }
 
+    fn factory(&self) -> &Factory {
+        &self.controller.as_ref().unwrap().0
+    }
+
     pub(super) fn catch_up(&self) {
-        self.controller.as_ref().unwrap().0.catch_up(PATIENCE).unwrap();
+        self.factory().catch_up(PATIENCE).unwrap();
     }
 
     /// Reconciles once on current caches. Returns the methods of its requests, or its error.
@@ -262,7 +340,10 @@ impl Scene {
         self.state.lock().unwrap().is_requested = true;
         let namespace = if resource(self.kind).namespaced { self.namespace() } else { "" };
         self.controller.as_ref().unwrap().1.enqueue(Key::new(namespace, "parent"));
-        eventually("the reconcile", || !self.state.lock().unwrap().is_requested);
+        eventually("the reconcile", || {
+            let state = self.state.lock().unwrap();
+            !state.is_requested && state.returned.is_none()
+        });
         self.result().unwrap()?;
         Ok(self.calls_since(before).join(" "))
     }
@@ -279,18 +360,19 @@ impl Scene {
             assert!(results.len() < 50, "{:?}", results.last());
             results.push(self.run());
             if let Some(Err(error)) = results.last() {
-                assert!(error.starts_with("TryAgain"), "{error}");
+                assert!(error.starts_with("TryAgain") || error.starts_with(AFTER_RECONCILER), "{error}");
                 std::thread::sleep(Duration::from_millis(100));
             }
         }
     }
 
-    /// The methods of the requests since the proxy had `start` of them, without lists, watches and the schema that each
-    /// process reads for a custom kind. A dry run is `DRY`.
+    /// The methods of the requests since the proxy had `start` of them, without lists, watches, Events and the schema
+    /// that each process reads for a custom kind. A dry run is `DRY`.
     pub(super) fn calls_since(&self, start: usize) -> Vec<String> {
         let requests = self.proxy.requests().split_off(start);
-        let calls =
-            requests.iter().filter(|line| !["watch=", "limit=", "/openapi/"].iter().any(|part| line.contains(part)));
+        let calls = requests
+            .iter()
+            .filter(|line| !["watch=", "limit=", "/openapi/", "/events"].iter().any(|part| line.contains(part)));
         calls.map(|line| if line.contains("dryRun") { "DRY" } else { line.split(' ').next().unwrap() }.into()).collect()
     }
 
@@ -304,7 +386,7 @@ impl Scene {
     }
 
     pub(super) fn take_changes(&self) -> Vec<String> {
-        std::mem::take(&mut self.state.lock().unwrap().changes)
+        std::mem::take(&mut self.changes.lock().unwrap())
     }
 
     pub(super) fn log(&self) -> String {
@@ -312,8 +394,7 @@ impl Scene {
     }
 
     pub(super) fn problems(&self) -> String {
-        let controllers =
-            informer_runtime::operators::testing::AnyFactory::core(&self.controller.as_ref().unwrap().0).controllers();
+        let controllers = self.factory().core().controllers();
         controllers[0].problems(10).into_iter().map(|problem| problem.message).collect()
     }
 

@@ -11,6 +11,7 @@ use crate::harness::eventually;
 use informer_blocking::Plan;
 use informer_blocking::prelude::*;
 use informer_testkit::Cluster;
+use k8s_openapi::api::apps::v1::StatefulSet;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, OnceLock};
@@ -166,18 +167,16 @@ impl Scene {
         let release = release.clone();
         let succeeded = Arc::new(Mutex::new(BTreeSet::new()));
         let log = Arc::clone(&succeeded);
-        controller.supports_plan().start(move |key, cx| {
-            let site = cx.get(&key).unwrap();
-            let children = &release[key.name()];
+        let reconciler = controller.supports_plan().reconcile(move |site, cx| {
+            let name = site.key().name();
+            let children = &release[name];
             for body in children.iter().take_while(|body| !body.is_null()) {
                 cx.apply_child(&site, child(body.clone()))?;
             }
-            if !children.contains(&Value::Null) {
-                cx.prune_children(&site)?;
-            }
-            log.lock().unwrap().insert(key.name().to_string());
-            Ok(Outcome::done())
+            log.lock().unwrap().insert(name.to_string());
+            Ok(if children.contains(&Value::Null) { End::waiting("Early", "a child is null") } else { End::complete() })
         });
+        reconciler.may_prune::<StatefulSet>().without_status().start();
         (manager, succeeded)
     }
 

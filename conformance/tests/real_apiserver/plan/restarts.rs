@@ -21,15 +21,15 @@ fn versioned_operator(scene: &Scene, write: Write) -> (Manager, Arc<OnceLock<()>
         .manages(&scene.informer(&manager, &DEPLOYMENTS))
         .manages(&scene.informer(&manager, &CONFIG_MAPS))
         .supports_plan()
-        .start(move |key, cx| {
-            let site = cx.get(&key).unwrap();
+        .reconcile(move |site, cx| {
             let mut deployment = workload(&DEPLOYMENTS, "web");
             set(&mut deployment, "/spec/template/metadata/labels/config", write(&cx, &site)?.into());
             cx.apply_child(&site, deployment)?;
-            cx.prune_children(&site)?;
             flag.get_or_init(|| ());
-            Ok(Outcome::done())
-        });
+            Ok(End::complete())
+        })
+        .without_status()
+        .start();
     (manager, has_run)
 }
 
@@ -97,33 +97,43 @@ fn version_of_an_object_that_the_client_changes_in_a_template_is_a_restart() {
 #[test]
 #[ignore = "needs kube-apiserver"]
 fn placeholder_version_works_in_the_later_steps_of_a_reconcile() {
+    #[derive(Default, serde::Deserialize, serde::Serialize)]
+    struct Fields {
+        set: bool,
+    }
+
     let scene = Scene::new("later-steps");
     scene.create(&SITES, "web", json!({}));
     let manager = new_manager(cluster().config());
     let informer = scene.informer(&manager, &SITES);
-    Controller::new(informer.clone()).field_manager("test").supports_plan().start(move |key, cx| {
-        let sites = cx.client().api_of::<DynamicObject>(SITES);
-        let stored = cx.get(&key).unwrap();
-        let site = sites.add_finalizer(&stored, "plan.test/a")?;
-        let placeholder = site.version().to_version();
-        assert_eq!(placeholder.as_str(), format!("planned-{}", stored.version().as_str()));
-        informer.at_least(&placeholder, Duration::from_secs(10))?;
-        let guarded = json!({"metadata": {"resourceVersion": placeholder.as_str(), "labels": {"a": "b"}}});
-        sites.merge_patch(&key, &guarded)?;
-        _ = sites.dry_run().delete(&key, DeleteOptions::default().with_resource_version(placeholder.as_str()))?;
-        let mut whole: Value = site.parse().unwrap();
-        whole["status"] = json!({"updated": true});
-        sites.update_status(&key, &whole)?;
-        assert!(cx.set_status(&site, json!({"set": true}), [])?);
-        assert!(!cx.set_status(&stored, json!({"set": true}), [])?);
-        Ok(Outcome::done())
-    });
+    let before = scene.snapshot(&[SITES]);
+    let reconciler =
+        Controller::new(informer.clone()).field_manager("test").supports_plan().reconcile(move |site, cx| {
+            let key = site.key().to_key();
+            let sites = cx.client().api_of::<DynamicObject>(SITES);
+            let stored = cx.get(&key).unwrap();
+            let placeholder = site.version().to_version();
+            assert_eq!(placeholder.as_str(), format!("planned-{}", stored.version().as_str()));
+            informer.at_least(&placeholder, Duration::from_secs(10))?;
+            let guarded = json!({"metadata": {"resourceVersion": placeholder.as_str(), "labels": {"a": "b"}}});
+            sites.merge_patch(&key, &guarded)?;
+            _ = sites.dry_run().delete(&key, DeleteOptions::default().with_resource_version(placeholder.as_str()))?;
+            let mut whole: Value = site.parse().unwrap();
+            whole["status"] = json!({"updated": true});
+            sites.update_status(&key, &whole)?;
+            cx.report(&site, |fields: &mut Fields| fields.set = true)?;
+            assert!(cx.save_status(&site)?);
+            assert!(!cx.save_status(&stored)?);
+            Ok(End::complete())
+        });
+    reconciler.finalizer("plan.test/a", |_, _| Ok(End::complete())).start();
     let expected = "\
 Site later-steps/web
   change Site web: metadata.finalizers, metadata.labels.a
   status: observedGeneration, set, updated
 Plan for 1 parent: 1 to change; no workload restarts.";
     assert_eq!(manager.plan().unwrap().to_string(), expected);
+    assert_eq!(scene.snapshot(&[SITES]), before);
 }
 
 #[test]

@@ -45,7 +45,6 @@ fn send_dry_runs(cx: &Context<DynamicObject>) -> Result<(), Error> {
     sites.update_status(&key("web"), &status)?;
     sites.merge_patch_status(&key("web"), &json!({"status": {"merged": true}}))?;
     sites.apply_status(&key("web"), &json!({"status": {"applied": true}}))?;
-    cx.set_status(&site, json!({"set": true}), [])?;
     sites.add_finalizer(&site, "plan.test/new")?;
     sites.remove_finalizer(&cx.get(&key("finalized")).unwrap(), "plan.test/old")?;
     sites.scale(&key("scaled"), 3)?;
@@ -134,7 +133,7 @@ Site verbs/web
   change Site scaled: spec.replicas
     replicas: 1 -> 3
   change Site web: metadata.finalizers
-  status: applied, merged, observedGeneration, set, updated
+  status: applied, merged, updated
   incomplete: DELETE /api/v1/namespaces/verbs/configmaps/raw was not sent: a raw request cannot be turned into a dry run
   incomplete: GET /api/v1/namespaces/verbs/pods/evict/proxy/flush was not sent: a raw request cannot be turned into a dry run
   incomplete: POST /api/v1/namespaces/verbs/serviceaccounts/pods/token was not sent: this subresource has no dry run

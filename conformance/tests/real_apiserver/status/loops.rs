@@ -1,5 +1,4 @@
 //! Status writes that run their own key, or another controller's, again and again. A slow machine only lowers the counts.
-#![allow(deprecated)] // `start_with_object` keeps its behaviour
 
 use super::*;
 use k8s_openapi::api::batch::v1::Job;
@@ -27,18 +26,17 @@ fn error_with_a_varying_text_sends_under_20_requests_in_10_s() {
     let (client, requests) = counting_client(&cluster);
     let factory = Factory::new(client);
     let sites = Controller::new(factory.informer_of::<DynamicObject>(SITES));
-    let running = sites.field_manager("test").manages_kind::<Job>().start_with_object(|site, cx| {
+    let reconciler = sites.field_manager("test").manages_kind::<Job>().reconcile(|site, cx| {
         // The server's message has the uid that it has generated for the Job.
         let labels = json!({"app": "a"});
         let pod = json!({"restartPolicy": "Never", "containers": [{"name": "a", "image": "a"}]});
         let spec =
             json!({"selector": {"matchLabels": labels}, "template": {"metadata": {"labels": labels}, "spec": pod}});
         let job = json!({"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": "a"}, "spec": spec});
-        let result = cx.apply_child(&site, job);
-        cx.set_status(&site, json!({}), [cx.ready_condition(&result)])?;
-        result?;
-        Ok(Outcome::done())
+        cx.apply_child(&site, job)?;
+        Ok(End::complete())
     });
+    let running = reconciler.start();
     let message = || cluster.get("sites", "a").unwrap().unwrap()["status"]["conditions"][0]["message"].to_string();
     let start = std::time::Instant::now();
     factory.start();
@@ -64,7 +62,7 @@ fn controllers_that_fight_over_a_status_back_off_and_name_each_other() {
     let cases: [(&str, Statement); 3] = [
         ("status.entries", |name| (json!({"entries": [{"by": name}]}), Vec::new())),
         ("status.phase", |name| (json!({"phase": name}), Vec::new())),
-        ("status.conditions[type=\"Ready\"]", |name| (Value::Null, vec![Condition::new("Ready", true, "Test", name)])),
+        ("status.conditions[type=\"Ours\"]", |name| (Value::Null, vec![Condition::new("Ours", true, "Test", name)])),
     ];
     let cluster = cluster_with_site();
     for (field, statement) in cases {
@@ -80,13 +78,14 @@ fn controllers_that_fight_over_a_status_back_off_and_name_each_other() {
             let factory = Factory::with_options(client, FactoryOptions::observed(Arc::new(observer)));
             let changes = Arc::clone(&changes);
             let sites = Controller::new(factory.informer_of::<DynamicObject>(SITES)).field_manager(name);
-            sites.start_with_object(move |site, cx| {
+            let reconciler = sites.reconcile(move |site, cx| {
                 let (fields, conditions) = statement(name);
-                if cx.set_status(&site, fields, conditions)? && start.elapsed() < Duration::from_secs(8) {
+                if save(&cx, &site, &fields, &conditions) && start.elapsed() < Duration::from_secs(8) {
                     changes.fetch_add(1, SeqCst);
                 }
-                Ok(Outcome::done())
+                Ok(End::complete())
             });
+            reconciler.without_status().start();
             factory.start();
             factory
         });

@@ -1,5 +1,4 @@
 //! A parent whose `managedFields` name an API version that its CRD drops.
-#![allow(deprecated)] // `start_with_object` keeps its behaviour
 
 use super::*;
 use informer_runtime::client::api::RequestReport;
@@ -97,7 +96,7 @@ fn entries_of_an_old_api_version_move_once_and_block_no_apply() {
     assert_eq!([late.label_as("user", "v1").status, late.label_as("other", "v0").status], [200, 200]);
     assert_eq!(foreign.apply_as("user", "v1", "/status", json!({"status": ready})).status, 200);
 
-    assert_eq!(early.state(&ready), "GET PATCH");
+    assert_eq!(early.report_fields(&ready), "GET PATCH");
     assert_eq!(early.versions_of(&["test", "test-status"]), ["test v2", "test-status v2"]);
     assert_eq!(early.get()["metadata"]["generation"], 1);
     early.assert_rests(&ready);
@@ -106,13 +105,13 @@ fn entries_of_an_old_api_version_move_once_and_block_no_apply() {
     eventually("the server's failure", || late.label_as("bystander", "v2").status == 500);
     assert_eq!(early.label_as("user", "v2").status, 200);
 
-    assert_eq!(late.state(&ready), "GET PATCH PATCH PATCH", "two are dry runs");
+    assert_eq!(late.report_fields(&ready), "GET PATCH PATCH PATCH", "two are dry runs");
     let versions = late.versions_of(&["test", "test-status", "user", "other"]);
     assert_eq!(versions, ["test v2", "test-status v2", "user v2", "other v0"]);
     assert_eq!(late.label_as("user", "v2").status, 200);
     late.assert_rests(&ready);
 
-    assert_eq!(foreign.state(&ready), "GET PATCH PATCH PATCH PATCH", "claim, migration, claim and status");
+    assert_eq!(foreign.report_fields(&ready), "GET PATCH PATCH PATCH PATCH", "claim, migration, claim and status");
     assert_eq!(foreign.versions_of(&["test-status", "user"]), ["test-status v2", "user v2"]);
 }
 
@@ -140,10 +139,11 @@ fn forbidden_migration_warns_once_and_fails_no_reconcile() {
     let client = Client::connect(config).unwrap().with_request_hook(Arc::new(hook));
     let factory = Factory::with_options(client, FactoryOptions::observed(Arc::new(observer)));
     let sites = Controller::new(factory.informer_of::<DynamicObject>(V2)).field_manager("test");
-    let running = sites.start_with_object(|site, cx| {
-        cx.set_status(&site, json!({"phase": "New"}), [])?;
-        Ok(Outcome::done())
+    let reconciler = sites.reconcile(|site, cx| {
+        cx.report(&site, |fields: &mut Fields| fields.phase = "New".into())?;
+        Ok(End::complete())
     });
+    let running = reconciler.start();
     cluster.wait_idle(&factory).unwrap();
     assert_eq!((running.counts().failures, denials.load(SeqCst)), (0, 2), "each parent is tried once");
     assert_eq!(cluster.get("sites", "two/parent").unwrap().unwrap()["status"]["phase"], "New");

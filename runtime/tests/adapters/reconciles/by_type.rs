@@ -1,5 +1,4 @@
 //! Kinds that a controller declares by their type alone: children, and objects that are fetched.
-#![allow(deprecated)] // `start_with_object` keeps its behaviour
 
 use super::*;
 
@@ -19,12 +18,11 @@ impl Cluster {
         let (seen, requests) = (Log::default(), Log::default());
         let (log, sent) = (seen.clone(), requests.clone());
         let factory = Factory::new(self.factory.client().clone().with_request_hook(Arc::new(move |_| sent.add(""))));
-        let running = Controller::new(factory.informer::<Widget>())
-            .fetches::<ConfigMap>()
-            .workers(1)
-            .start_with_object(move |widget, cx| {
+        let running =
+            Controller::new(factory.informer::<Widget>()).fetches::<ConfigMap>().workers(1).start(move |key, cx| {
                 let log = log.clone();
                 reconcile!({
+                    let widget = cx.get(&key).unwrap();
                     let key = Key::new("ns", widget.metadata.annotation("input").unwrap());
                     let input = wait!(cx.fetch::<ConfigMap>(&key))?;
                     log.add(format!(
@@ -168,7 +166,7 @@ fn late_informer_of_a_managed_kind_fills_without_a_start() {
         let factory = Factory::new(cluster.factory.client().clone());
         let controller =
             Controller::new(factory.informer::<Widget>()).field_manager("test").manages_kind::<ConfigMap>();
-        let _running = controller.start(|_, _| reconcile!(Ok(Outcome::done())));
+        let _running = controller.reconcile(|_, _| reconcile!(Ok(End::complete()))).start();
         factory.start();
         let maps = factory.informer_of::<informer_core::DynamicObject>(ConfigMap::resource());
         until(|| maps.has_synced());
@@ -182,18 +180,17 @@ fn manages_kind_shares_one_cache_of_the_parents_namespace_among_shards() {
         let mut manager =
             Manager::new(cluster.factory.client().clone(), ManagerOptions::new().handle_signals(false)).unwrap();
         let setup = |widgets: Informer<Widget>, _| {
-            Controller::new(widgets).field_manager("test").manages_kind::<ConfigMap>().start_with_object(
-                |widget, cx| {
+            let reconciler =
+                Controller::new(widgets).field_manager("test").manages_kind::<ConfigMap>().reconcile(|widget, cx| {
                     reconcile!({
                         for (name, value) in widget.metadata.annotations() {
                             let applied = wait!(cx.apply_child(&widget, &ConfigMap::new(name, value)))?;
                             assert_eq!(applied.parse::<ConfigMap>()?.text(), value);
                         }
-                        wait!(cx.prune_children(&widget))?;
-                        Ok(Outcome::done())
+                        Ok(End::complete())
                     })
-                },
-            );
+                });
+            reconciler.start();
         };
         manager.sharded(Sharding::new("lock", 3), || InformerSpec::new().namespace("ns"), setup).unwrap();
         let factory = manager.factory().clone();
@@ -213,7 +210,7 @@ fn manages_kind_shares_one_cache_of_the_parents_namespace_among_shards() {
 }
 
 #[test]
-fn start_with_object_skips_deletions_and_therefore_refuses_a_finalizer() {
+fn reconciler_skips_deletions_and_therefore_refuses_a_finalizer() {
     with_cluster(|cluster| {
         cluster.put::<Widget>("live", json!({}));
         let leaving =
@@ -221,13 +218,15 @@ fn start_with_object_skips_deletions_and_therefore_refuses_a_finalizer() {
         cluster.put::<Widget>("leaving", leaving);
         let seen = Log::default();
         let log = seen.clone();
-        let running = Controller::new(cluster.factory.informer::<Widget>()).start_with_object(move |widget, cx| {
+        let widgets = Controller::new(cluster.factory.informer::<Widget>()).field_manager("test");
+        let reconciler = widgets.reconcile(move |widget, cx| {
             log.add(widget.key().name());
             reconcile!({
                 wait!(cx.client().api::<Widget>().add_finalizer(&widget, "example.com/cleanup"))?;
-                Ok(Outcome::done())
+                Ok(End::complete())
             })
         });
+        let running = reconciler.without_status().start();
         running.enqueue(Key::new("ns", "gone"));
         cluster.factory.start();
         until(|| {

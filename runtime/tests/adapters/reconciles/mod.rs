@@ -34,13 +34,13 @@ use std::time::Instant;
 const HOUR: Duration = Duration::from_secs(3_600);
 
 /// A widget whose `spec.addr` can be invalid.
-#[derive(serde::Deserialize)]
+#[derive(serde::Deserialize, serde::Serialize)]
 struct Site {
     metadata: informer_core::LossyObjectMeta,
     spec: SiteSpec,
 }
 
-#[derive(serde::Deserialize)]
+#[derive(serde::Deserialize, serde::Serialize)]
 struct SiteSpec {
     addr: std::net::Ipv4Addr,
 }
@@ -331,13 +331,13 @@ fn error_policy_and_rate_limiter_choose_the_delay() {
 
 /// Creates or deletes a child while the caches are held back, and requeues at once. Returns the sizes of the child cache that the
 /// reconciles saw.
-fn reconcile_twice_with_stale_cache(cluster: &Cluster) -> Vec<String> {
+fn reconcile_twice_with_stale_cache(cluster: &Cluster, sites: Controller<Site>) -> Vec<String> {
     let children = cluster.factory.informer::<ConfigMap>();
     let lister = children.lister();
     let api = cluster.factory.client().api::<ConfigMap>();
     let seen = Log::default();
     let log = seen.clone();
-    let running = cluster.sites().watches_fn(&children, |_| None).read_own_writes(HOUR).start(move |_, _| {
+    let running = sites.watches_fn(&children, |_| None).start(move |_, _| {
         log.add(lister.len().to_string());
         let api = api.clone();
         let first = log.len() == 1;
@@ -367,10 +367,39 @@ fn reconcile_twice_with_stale_cache(cluster: &Cluster) -> Vec<String> {
 
 #[test]
 fn read_own_writes_waits_for_a_create_and_a_delete() {
-    with_cluster(|cluster| assert_eq!(reconcile_twice_with_stale_cache(&cluster), ["0", "0", "1"]));
+    with_cluster(|cluster| {
+        assert_eq!(reconcile_twice_with_stale_cache(&cluster, cluster.sites().read_own_writes(HOUR)), ["0", "0", "1"])
+    });
     with_cluster(|cluster| {
         cluster.child("a", "");
-        assert_eq!(reconcile_twice_with_stale_cache(&cluster), ["1", "1", "0"]);
+        assert_eq!(reconcile_twice_with_stale_cache(&cluster, cluster.sites().read_own_writes(HOUR)), ["1", "1", "0"]);
+    });
+}
+
+#[test]
+fn key_reads_its_own_writes_by_default() {
+    with_cluster(|cluster| assert_eq!(reconcile_twice_with_stale_cache(&cluster, cluster.sites()), ["0", "0", "1"]));
+}
+
+#[test]
+fn read_own_writes_of_zero_does_not_wait() {
+    with_cluster(|cluster| {
+        let children = cluster.factory.informer::<ConfigMap>();
+        let sites = cluster.sites().watches_fn(&children, |_| None).read_own_writes(Duration::ZERO);
+        let running = sites.start(|_, cx| {
+            reconcile!({
+                wait!(cx.client().api::<ConfigMap>().create("ns", &json!({"metadata": {"generateName": "child-"}})))?;
+                Ok(Outcome::requeue_after(Duration::ZERO))
+            })
+        });
+        cluster.factory.start();
+        until(|| running.is_idle());
+        cluster.factory.hold(true);
+        running.enqueue(Key::new("ns", "a"));
+        // With the default wait of 5 s, these would outlast the test's timeout.
+        until(|| running.counts().requeued >= 30);
+        assert_eq!(children.lister().len(), 0);
+        running.stop();
     });
 }
 

@@ -1,5 +1,4 @@
 //! Children and fetched objects follow the namespaces of their parents.
-#![allow(deprecated)] // the fallback is for released forms, such as `start_with_object`
 
 use super::*;
 use informer_runtime::__private::confine;
@@ -32,22 +31,24 @@ impl Cluster {
 
 /// Gives each Widget one child, which its annotation names.
 fn keep_child(widgets: Informer<Widget>) -> RunningController {
-    Controller::new(widgets).field_manager("test").manages_kind::<ConfigMap>().start_with_object(|widget, cx| {
-        reconcile!({
-            wait!(cx.apply_child(&widget, &ConfigMap::new(widget.metadata.annotation("v").unwrap(), "")))?;
-            wait!(cx.prune_children(&widget))?;
-            Ok(Outcome::done())
-        })
-    })
+    let reconciler =
+        Controller::new(widgets).field_manager("test").manages_kind::<ConfigMap>().reconcile(|widget, cx| {
+            reconcile!({
+                wait!(cx.apply_child(&widget, &ConfigMap::new(widget.metadata.annotation("v").unwrap(), "")))?;
+                Ok(End::complete())
+            })
+        });
+    reconciler.start()
 }
 
 /// Fetches the ConfigMap `input` from the namespace in each Widget's annotation. Returns a function that waits for a result.
 fn fetch_input(controller: Controller<Widget>) -> impl Fn(&str) {
     let seen = Log::default();
     let log = seen.clone();
-    controller.start_with_object(move |widget, cx| {
+    controller.start(move |key, cx| {
         let log = log.clone();
         reconcile!({
+            let widget = cx.get(&key).unwrap();
             let key = Key::new(widget.metadata.annotation("v").unwrap(), "input");
             log.add(match wait!(cx.fetch::<ConfigMap>(&key)) {
                 Ok(input) => format!("{key} {}", input.as_ref().map_or("missing", ConfigMap::text)),

@@ -1,6 +1,7 @@
 //! Children, tracked reads and status on every runtime. The real-server suite covers how the server treats them.
 
 use super::*;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 
 fn map(name: &str, value: &str) -> Value {
     json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}, "data": {"v": value}})
@@ -23,6 +24,13 @@ impl Cluster {
     }
 }
 
+/// The number of children of the controllers `a` and `b`.
+#[derive(Default, serde::Deserialize, serde::Serialize)]
+struct Counts {
+    a: Option<usize>,
+    b: Option<usize>,
+}
+
 /// Has a child for each annotation that starts with `name`, with the value of the ConfigMap `input`.
 fn copy_input<K: Object + serde::Serialize>(
     widgets: Informer<Widget>,
@@ -31,20 +39,24 @@ fn copy_input<K: Object + serde::Serialize>(
     name: &'static str,
 ) -> RunningController {
     let lister = inputs.lister();
-    Controller::new(widgets).field_manager(name).manages(children).reads(inputs).start(move |key, cx| {
+    let controller = Controller::new(widgets).field_manager(name).manages(children).reads(inputs);
+    let reconciler = controller.reconcile(move |widget, cx| {
         let input = cx.read(&lister, &Key::new("ns", "input"));
         reconcile!({
-            let (Some(widget), Some(input)) = (cx.get(&key), input?) else { return Ok(Outcome::done()) };
+            let Some(input) = input? else { return Ok(End::waiting("NoInput", "the input is missing")) };
             let names: Vec<_> = widget.metadata.annotations().filter(|(child, _)| child.starts_with(name)).collect();
             for (child, _) in &names {
                 let applied = wait!(cx.apply_child(&widget, &ConfigMap::new(child, input.text())))?;
                 assert_eq!(applied.parse::<ConfigMap>()?.text(), input.text());
             }
-            wait!(cx.prune_children(&widget))?;
-            wait!(cx.set_status(&widget, json!({name: names.len()}), [Condition::new(name, true, "Done", "")]))?;
-            Ok(Outcome::done())
+            cx.report(&widget, |counts: &mut Counts| match name {
+                "a" => counts.a = Some(names.len()),
+                _ => counts.b = Some(names.len()),
+            })?;
+            Ok(End::complete())
         })
-    })
+    });
+    reconciler.condition_type(name).start()
 }
 
 #[test]
@@ -87,15 +99,17 @@ fn misuse_of_children_fails_clearly_and_prunes_nothing() {
         let selected = cluster.factory.informer_with(InformerSpec::<Widget>::new().labels(&"a=b".parse().unwrap()));
         let controller = || Controller::new(widgets.clone()).when_fn(|_| false).manages(&maps).manages(&selected);
         let start = |controller: Controller<Widget>| {
-            let running = controller.start(|key, cx| {
+            let reconciler = controller.reconcile(|widget, cx| {
                 reconcile!({
-                    let widget = cx.get(&key).unwrap();
                     match cx.attempt() {
-                        1 => _ = wait!(cx.apply_child(&widget, map("a", "1")))?,
+                        1 => {
+                            wait!(cx.apply_child(&widget, map("a", "1")))?;
+                            return Err("the first attempt fails".into());
+                        }
                         2 => _ = wait!(cx.apply_child(&widget, json!({}))),
                         3 => _ = wait!(cx.apply_child(&widget, &*widget))?,
                         4 => wait!(cx.delete_children(&widget))?,
-                        5 => _ = cx.read(cx.lister(), &key)?,
+                        5 => _ = cx.read(cx.lister(), &widget.key().to_key())?,
                         _ => {
                             _ = [
                                 wait!(cx.apply_child(&widget, map("a", "1")))?,
@@ -103,18 +117,16 @@ fn misuse_of_children_fails_clearly_and_prunes_nothing() {
                             ]
                         }
                     }
-                    wait!(cx.prune_children(&widget))?;
-                    wait!(cx.apply_child(&widget, map("late", "")))?;
-                    Ok(Outcome::done())
+                    Ok(End::complete())
                 })
             });
+            let running = reconciler.without_status().start();
             running.enqueue(Key::new("ns", "w"));
         };
         [controller().field_manager("a"), controller().field_manager("a"), controller()].into_iter().for_each(start);
         cluster.factory.start();
         let causes = [
-            "after the last child",
-            "a call of apply_child has failed",
+            "invalid child",
             "its informer excludes Widget ns/w",
             "is not being deleted",
             "Controller::reads",
@@ -128,18 +140,44 @@ fn misuse_of_children_fails_clearly_and_prunes_nothing() {
 }
 
 #[test]
+fn children_and_rollouts_are_refused_at_the_start_of_a_reconciler_of_keys() {
+    with_cluster(|cluster| {
+        let widgets = || Controller::new(cluster.factory.informer::<Widget>()).field_manager("test");
+        let declarations: [(&str, &dyn Fn() -> Controller<Widget>); 3] = [
+            ("manages", &|| widgets().manages(&cluster.whole_maps())),
+            ("manages", &|| widgets().manages_kind::<ConfigMap>()),
+            ("rollout", &|| widgets().rollout(Rollout::new("1"))),
+        ];
+        let starts: [fn(Controller<Widget>) -> RunningController; 2] = [
+            |controller| controller.start(|_, _| reconcile!(Ok(Outcome::done()))),
+            |controller| {
+                controller.start_with_policy(|_, _| reconcile!(Err(7)), |code: u8, _, _| ReconcileError::retry(code))
+            },
+        ];
+        for (name, declare) in declarations {
+            for start in starts {
+                let controller = declare();
+                let panic = catch_unwind(AssertUnwindSafe(|| start(controller))).err().expect("it has started");
+                let message = panic.downcast_ref::<String>().map(String::as_str).or(panic.downcast_ref().copied());
+                assert!(message.is_some_and(|text| text.contains(name) && text.contains("reconcile")), "{message:?}");
+            }
+        }
+    });
+}
+
+#[test]
 fn child_of_a_metadata_only_informer_does_not_parse() {
     with_cluster(|cluster| {
         cluster.annotate("w", json!({}));
         let spec = InformerSpec::<informer_core::object::MetadataOnly<DynamicObject>>::of(ConfigMap::resource());
         let controller = Controller::new(cluster.factory.informer::<Widget>()).field_manager("a");
-        controller.manages(&cluster.factory.informer_with(spec)).start(|key, cx| {
+        let reconciler = controller.manages(&cluster.factory.informer_with(spec)).reconcile(|widget, cx| {
             reconcile!({
-                let widget = cx.get(&key).unwrap();
                 wait!(cx.apply_child(&widget, Child::new(map("password", "1")).create_only()))?.parse::<Value>()?;
                 panic!("the stored password would be missing from now on")
             })
         });
+        reconciler.start();
         cluster.factory.start();
         until(|| cluster.reported("its informer caches only metadata") > 0);
         assert_eq!((cluster.maps(), cluster.reported("would be missing")), ("password=1".into(), 0));

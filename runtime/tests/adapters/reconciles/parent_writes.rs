@@ -1,4 +1,4 @@
-//! `set_status` after an earlier write of the parent, which can save its read.
+//! A status write after an earlier write of the parent, which can save its read.
 
 use super::*;
 
@@ -23,18 +23,18 @@ fn finalizer_then_status(cluster: Cluster, meanwhile: fn(&Cluster)) -> (Vec<Stri
     let cluster = Arc::new(cluster);
     let shared = Arc::clone(&cluster);
     let (factory, requests) = recording_factory(&cluster);
-    let running = Controller::new(factory.informer::<Widget>()).field_manager("test").start(move |key, cx| {
-        let cluster = Arc::clone(&shared);
+    let is_first = AtomicBool::new(true);
+    let reconciler = Controller::new(factory.informer::<Widget>()).field_manager("test").reconcile(move |_, cx| {
+        if is_first.swap(false, SeqCst) {
+            meanwhile(&shared);
+        }
         reconcile!({
-            let cached = cx.get(&key).unwrap();
-            let widget = wait!(cx.client().api::<Widget>().add_finalizer(&cached, "example.com/a"))?;
-            if cached.metadata.finalizers.is_empty() {
-                meanwhile(&cluster);
-            }
-            wait!(cx.set_status(&widget, (), [Condition::new("Ours", true, "Set", "")]))?;
-            Ok(Outcome::done())
+            cx.report_condition(Condition::new("Ours", true, "Set", ""))?;
+            Ok(End::complete())
         })
     });
+    let running =
+        reconciler.finalizer("example.com/a", |_, _| reconcile!(Ok(End::complete()))).without_status().start();
     factory.start();
     until(|| running.counts().done > 1 && running.is_idle());
     let conditions = stored_conditions(&cluster);
@@ -75,13 +75,14 @@ fn second_status_change<T: Object + serde::Serialize>(
     let (factory, requests) = recording_factory(cluster);
     let is_ready = Arc::new(AtomicBool::new(false));
     let input = Arc::clone(&is_ready);
-    let running = Controller::new(factory.informer_with(spec)).field_manager("test").start(move |key, cx| {
+    let reconciler = Controller::new(factory.informer_with(spec)).field_manager("test").reconcile(move |_, cx| {
         let condition = Condition::new("Ours", input.load(SeqCst), "Set", "");
         reconcile!({
-            wait!(cx.set_status(&cx.get(&key).unwrap(), (), [condition]))?;
-            Ok(Outcome::done())
+            cx.report_condition(condition)?;
+            Ok(End::complete())
         })
     });
+    let running = reconciler.without_status().start();
     factory.start();
     until(|| running.counts().done > 1 && running.is_idle());
     let earlier = requests.lines().len();
@@ -145,17 +146,12 @@ fn failed_reconcile_is_run_by_changes_of_others_but_not_by_its_own_status() {
         let log = runs.clone();
         let children = cluster.factory.informer::<ConfigMap>();
         let widgets = Controller::new(cluster.factory.informer::<Widget>()).workers(1).owns(&children);
-        let running = widgets.field_manager("test").start(move |key, cx| {
-            log.add(key.name().to_string());
-            let condition = Condition::new("Ready", false, "Failed", format!("error {}", log.len()));
-            reconcile!({
-                if key.name() != "a" {
-                    return Ok(Outcome::done());
-                }
-                wait!(cx.set_status(&cx.get(&key).unwrap(), (), [condition]))?;
-                Err(ReconcileError::retry_after("no", HOUR))
-            })
+        let reconciler = widgets.field_manager("test").reconcile(move |widget, _| {
+            log.add(widget.key().name());
+            let error = ReconcileError::retry_after(format!("error {}", log.len()), HOUR);
+            reconcile!(if widget.key().name() == "a" { Err(error) } else { Ok(End::complete()) })
         });
+        let running = reconciler.start();
         cluster.factory.start();
         // A new object's event comes after the echo.
         let assert_runs = |failures: u64, marker: &str| {

@@ -51,22 +51,28 @@ fn child(name: &str, value: &str) -> Value {
     json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}, "data": {"v": value}})
 }
 
+#[derive(Default, serde::Deserialize, serde::Serialize)]
+struct Fields {
+    release: Option<String>,
+}
+
 /// Gives each widget a ConfigMap with `value`, and logs the reconciles that succeed.
 fn start_release(widgets: Informer<Widget>, maps: &Informer<DynamicObject>, value: &'static str) -> Log {
     let reconciles = Log::default();
     let log = reconciles.clone();
-    Controller::new(widgets).field_manager("test").manages(maps).supports_plan().start(move |key, cx| {
+    let controller = Controller::new(widgets).field_manager("test").manages(maps).supports_plan();
+    let reconciler = controller.reconcile(move |widget, cx| {
         let log = log.clone();
         reconcile!({
-            let widget = cx.get(&key).unwrap();
+            let key = widget.key().to_key();
             let map = wait!(cx.apply_child(&widget, child(key.name(), value)))?;
             assert_eq!(map.parse::<ConfigMap>()?.text(), value);
-            wait!(cx.prune_children(&widget))?;
-            wait!(cx.set_status(&widget, json!({"release": value}), []))?;
+            cx.report(&widget, |fields: &mut Fields| fields.release = Some(value.into()))?;
             log.add(if cx.is_plan() && map.was_changed() { format!("{key} would change") } else { key.to_string() });
-            Ok(Outcome::done())
+            Ok(End::complete())
         })
     });
+    reconciler.start();
     reconciles
 }
 
@@ -160,27 +166,24 @@ fn plan_is_incomplete_for_each_parent_or_controller_that_it_cannot_judge() {
             reconcile!(Ok(Outcome::done()))
         });
         let log = reconciles.clone();
-        Controller::new(sites).named("sites").field_manager("test").manages(&maps).supports_plan().start(
-            move |key, cx| {
-                log.add(key.name());
-                reconcile!({
-                    match key.name() {
-                        "early" => {}
-                        "fails" => return Err("no quota".into()),
-                        "panics" => std::panic::resume_unwind(Box::new("on purpose")),
-                        _ => wait!(cx.prune_children(&cx.get(&key).unwrap()))?,
-                    }
-                    Ok(Outcome::done())
-                })
-            },
-        );
+        let controller = Controller::new(sites).named("sites").field_manager("test").manages(&maps).supports_plan();
+        let reconciler = controller.reconcile(move |site, _| {
+            log.add(site.key().name());
+            reconcile!(match site.key().name() {
+                "early" => Ok(End::waiting("NoInput", "it is missing")),
+                "fails" => Err("no quota".into()),
+                "panics" => std::panic::resume_unwind(Box::new("on purpose")),
+                _ => Ok(End::complete()),
+            })
+        });
+        reconciler.without_status().start();
 
         let plan = plan(manager);
         let expected = "\
 Operator
   incomplete: controller billing did not run, because it does not call supports_plan()
 Widget ns/early
-  incomplete: the reconcile of controller sites returned before prune_children
+  incomplete: the reconciler waits (NoInput): it is missing
 Widget ns/fails
   incomplete: the reconcile of controller sites failed: no quota
 Widget ns/panics
@@ -211,18 +214,20 @@ fn plan_ignores_the_rollout_and_counts_changed_children_as_ready() {
             .ready_when(ConfigMap::resource(), |_| Readiness::in_progress("Never", ""))
             .rollout(Rollout::new("2").max_parents(1))
             .supports_plan()
-            .start(|key, cx| {
+            .reconcile(|widget, cx| {
                 reconcile!({
-                    let widget = cx.get(&key).unwrap();
+                    let key = widget.key().to_key();
                     if wait!(cx.may_roll_out(&widget))?
                         && wait!(cx.apply_child(&widget, child(key.name(), "2")))?.readiness()?.is_ready()
                     {
                         wait!(cx.apply_child(&widget, child(&format!("{}-next", key.name()), "2")))?;
-                        wait!(cx.prune_children(&widget))?;
+                        return Ok(End::complete());
                     }
-                    Ok(Outcome::done())
+                    Ok(End::waiting("NotReady", "the first child is not ready"))
                 })
-            });
+            })
+            .without_status()
+            .start();
 
         let expected = "\
 Widget ns/a, ns/b
@@ -307,7 +312,11 @@ fn plan_names_a_missing_kind_of_a_sharded_controller_once() {
             let mut manager = cluster.new_manager(ManagerOptions::new());
             let setup = |widgets, _| {
                 let controller = Controller::<Widget>::new(widgets).named("widgets").field_manager("test");
-                controller.manages_kind::<ConfigMap>().supports_plan().start(|_, _| reconcile!(Err("it ran".into())));
+                controller
+                    .manages_kind::<ConfigMap>()
+                    .supports_plan()
+                    .reconcile(|_, _| reconcile!(Err("it ran".into())))
+                    .start();
             };
             manager.sharded(Sharding::new("shards", 3), InformerSpec::new, setup).unwrap();
             let expected = format!(
@@ -356,18 +365,17 @@ fn plan_prunes_for_a_parent_without_a_generation_that_has_a_placeholder_version(
             let maps = InformerSpec::<DynamicObject>::of(ConfigMap::resource());
             let parents = InformerSpec::<ConfigMap>::new().fields(&"metadata.name=parent".parse().unwrap());
             let controller = Controller::new(manager.factory().informer_with(parents)).field_manager("test");
-            controller.manages(&manager.factory().informer_with(maps)).supports_plan().start(move |key, cx| {
+            let controller = controller.manages(&manager.factory().informer_with(maps)).supports_plan();
+            let reconciler = controller.reconcile(move |parent, cx| {
                 reconcile!({
-                    let mut parent = cx.get(&key).unwrap();
                     assert_eq!(parent.metadata().generation(), None);
-                    if cx.is_plan() {
-                        parent = wait!(cx.client().api::<ConfigMap>().add_finalizer(&parent, "example.com/a"))?;
-                    }
+                    assert_eq!(parent.version().as_str().starts_with("planned-"), cx.is_plan());
                     wait!(cx.apply_child(&parent, child(name, "1")))?;
-                    wait!(cx.prune_children(&parent))?;
-                    Ok(Outcome::done())
+                    Ok(End::complete())
                 })
             });
+            // Each release adds a finalizer of its own.
+            reconciler.finalizer(&format!("example.com/{name}"), |_, _| reconcile!(Ok(End::complete()))).start();
         };
         let manager = cluster.new_manager(ManagerOptions::new());
         start(&manager, "old");

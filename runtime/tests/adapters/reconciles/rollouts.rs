@@ -9,29 +9,20 @@ fn rule(map: &Value) -> Readiness {
 
 fn start(widgets: Informer<DynamicObject>, maps: &Informer<DynamicObject>, revision: &'static str, rollout: Rollout) {
     let controller = Controller::new(widgets).field_manager("test").manages(maps).when(generation_changed());
-    controller.ready_when(ConfigMap::resource(), rule).rollout(rollout).start(move |key, cx| {
-        reconcile!({
-            let Some(widget) = cx.get(&key) else { return Ok(Outcome::done()) };
-            // Pruning is reached although `may_roll_out` may be false.
-            let mut result = Ok(());
-            if wait!(cx.may_roll_out(&widget))? {
+    let reconciler =
+        controller.ready_when(ConfigMap::resource(), rule).rollout(rollout).reconcile(move |widget, cx| {
+            reconcile!({
                 let suffix = widget.parse::<Value>()?["spec"]["suffix"].as_str().unwrap_or_default().to_string();
-                let name = if suffix == "invalid" { "" } else { key.name() };
-                result =
-                    wait!(cx.apply_child(&widget, &ConfigMap::new(name, &format!("{revision}{suffix}")))).map(drop);
-            }
-            if result.is_ok() {
-                result = wait!(cx.prune_children(&widget));
-            }
-            wait!(cx.set_status(&widget, json!({}), [cx.ready_condition(&result)]))?;
-            result?;
-            Ok(Outcome::done())
-        })
-    });
+                let name = if suffix == "invalid" { "" } else { widget.key().name() };
+                wait!(cx.apply_child(&widget, &ConfigMap::new(name, &format!("{revision}{suffix}"))))?;
+                Ok(End::complete())
+            })
+        });
+    reconciler.start();
 }
 
 impl Cluster {
-    /// Runs one release of the operator during `test`.
+    /// Runs one release of the operator during `test`. It has one slot, unless `settings` changes that.
     fn with_release(&self, revision: &'static str, settings: fn(Rollout) -> Rollout, test: impl FnOnce()) {
         let options = ManagerOptions::new().handle_signals(false);
         let manager = Manager::new(self.factory.client().clone(), options).unwrap();
@@ -41,7 +32,7 @@ impl Cluster {
             widgets,
             &manager.factory().informer_of(ConfigMap::resource()),
             revision,
-            settings(Rollout::new(revision)),
+            settings(Rollout::new(revision).max_parents(1)),
         );
         let handle = manager.handle();
         let run = background!(wait!(manager.run()));
@@ -261,7 +252,7 @@ fn each_shard_has_its_own_slots() {
         let mut manager =
             Manager::new(cluster.factory.client().clone(), ManagerOptions::new().handle_signals(false)).unwrap();
         let maps = manager.factory().informer_of(ConfigMap::resource());
-        let setup = move |widgets, _| start(widgets, &maps, "bad", Rollout::new("bad"));
+        let setup = move |widgets, _| start(widgets, &maps, "bad", Rollout::new("bad").max_parents(1));
         manager.sharded(Sharding::new("lock", 2), || InformerSpec::of(Widget::resource()), setup).unwrap();
         let handle = manager.handle();
         let run = background!(wait!(manager.run()));
@@ -283,7 +274,9 @@ fn may_roll_out_fails_clearly_if_the_state_could_not_be_kept() {
             [named("a"), named("b").rollout(Rollout::new("two words")), named("c").rollout(Rollout::new("v1"))]
         {
             controller
-                .start(|key, cx| reconcile!(panic!("passed: {}", wait!(cx.may_roll_out(&cx.get(&key).unwrap()))?)));
+                .reconcile(|widget, cx| reconcile!(panic!("passed: {}", wait!(cx.may_roll_out(&widget))?)))
+                .without_status()
+                .start();
         }
         cluster.factory.start();
         let causes =

@@ -51,19 +51,18 @@ fn optional_children_follow_their_crd_under_sharding_and_several_namespaces() {
         let maps = factory.informer::<ConfigMap>();
         let setup = move |widgets: Informer<Widget>, _| {
             let controller = Controller::new(widgets).field_manager("test").manages(&children).manages(&maps);
-            controller.when_fn(|event| event.key().name() != "ignored").start(|key, cx| {
+            let reconciler = controller.when_fn(|event| event.key().name() != "ignored").reconcile(|widget, cx| {
                 reconcile!({
-                    let widget = cx.get(&key).unwrap();
-                    match wait!(cx.apply_child(&widget, child(&MONITORS, key.name()))) {
+                    match wait!(cx.apply_child(&widget, child(&MONITORS, widget.key().name()))) {
                         Err(error) if error.is_not_installed() => {}
                         result => _ = result?,
                     }
                     let name = widget.metadata.label("map").unwrap();
                     wait!(cx.apply_child(&widget, child(&ConfigMap::resource(), name)))?;
-                    wait!(cx.prune_children(&widget))?;
-                    Ok(Outcome::done())
+                    Ok(End::complete())
                 })
             });
+            reconciler.start();
         };
         manager.sharded(Sharding::new("lock", 2), InformerSpec::new, setup).unwrap();
         let want = |name, map: &str| cluster.put::<Widget>(name, json!({"metadata": {"labels": {"map": map}}}));
@@ -146,36 +145,36 @@ fn optional_kind_that_appears_during_a_reconcile_is_not_pruned() {
         let may_resume = Arc::clone(&resume);
         let skipped = Log::default();
         let log = skipped.clone();
-        let running = cluster.sites().field_manager("test").manages(&informer).start(move |key, cx| {
+        let reconciler = cluster.sites().field_manager("test").manages(&informer).reconcile(move |site, cx| {
             let is_installed = children.is_installed();
             if !is_installed {
                 log.add("skipped");
             }
             let may_resume = Arc::clone(&may_resume);
             reconcile!({
-                let site = cx.get(&key).unwrap();
                 while !may_resume.load(SeqCst) {
                     wait!(cx.client().api::<Widget>().list("ns", &ListOptions::default()))?;
                 }
                 if is_installed {
                     wait!(cx.apply_child(&site, child(&MONITORS, "a")))?;
                 }
-                wait!(cx.prune_children(&site))?;
-                Ok(Outcome::done())
+                Ok(End::complete())
             })
         });
+        let running = reconciler.without_status().start();
         cluster.factory.start();
         until(|| skipped.len() == 1);
         // Another controller with the same field manager stands in for a restored backup.
         cluster.install_monitors();
         let other = Factory::new(cluster.factory.client().clone());
         let controller = Controller::new(other.informer::<Site>()).field_manager("test");
-        controller.manages(&other.informer_with(monitors())).start(|key, cx| {
+        let reconciler = controller.manages(&other.informer_with(monitors())).reconcile(|site, cx| {
             reconcile!({
-                wait!(cx.apply_child(&cx.get(&key).unwrap(), child(&MONITORS, "a")))?;
-                Ok(Outcome::done())
+                wait!(cx.apply_child(&site, child(&MONITORS, "a")))?;
+                Ok(End::complete())
             })
         });
+        reconciler.without_status().start();
         other.start();
         until(|| informer.is_installed() && informer.lister().len() == 1);
         resume.store(true, SeqCst);

@@ -13,7 +13,7 @@ on_both_servers!(check_finds_a_random_child_and_a_warning);
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Bug {
-    NoPrune,
+    NeverComplete,
     UntrackedRead,
     RandomChild,
     UnknownField,
@@ -25,8 +25,8 @@ fn start(factory: &Factory, bugs: &'static [Bug]) -> RunningController {
     let secrets = factory.informer_with(InformerSpec::<Secret>::new().namespace("default"));
     let process = format!("{:?}", Instant::now());
     let controller = Controller::new(maps.clone()).field_manager("test").manages(&secrets).reads(&maps);
-    controller.start(move |key, cx| {
-        let Some(parent) = cx.get(&key).filter(|_| key.name() == "parent") else { return Ok(Outcome::done()) };
+    let reconciler = controller.only(|map| map.key().name() == "parent").reconcile(move |parent, cx| {
+        let key = parent.key().to_key();
         let settings = Key::new(key.namespace(), "settings");
         let settings =
             if bugs.contains(&Bug::UntrackedRead) { cx.get(&settings) } else { cx.read(&maps.lister(), &settings)? };
@@ -39,14 +39,13 @@ fn start(factory: &Factory, bugs: &'static [Bug]) -> RunningController {
             &parent,
             json!({"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "stringData": data}),
         )?;
-        if !bugs.contains(&Bug::NoPrune) {
-            cx.prune_children(&parent)?;
-        }
         if bugs.contains(&Bug::UnknownField) {
             cx.client().api::<ConfigMap>().merge_patch(&key, &json!({"immutible": false}))?;
         }
-        Ok(Outcome::requeue_after(Duration::from_secs(3_600)))
-    })
+        let end = if bugs.contains(&Bug::NeverComplete) { End::paused() } else { End::complete() };
+        Ok(end.requeue_after(Duration::from_secs(3_600)))
+    });
+    reconciler.start()
 }
 
 /// The check and the object of each finding.
@@ -71,7 +70,7 @@ const CHANGES: [(&str, &str); 4] =
 #[ignore = "heavy"]
 fn heavy_check_finds_what_the_waits_have_hidden_and_passes_the_correct_twin() {
     let findings = |bugs| findings(&Cluster::simulated().unwrap(), bugs, &CHANGES);
-    assert_eq!(findings(&[Bug::NoPrune]), ["history secrets default/a"]);
+    assert_eq!(findings(&[Bug::NeverComplete]), ["history secrets default/a"]);
     assert_eq!(findings(&[Bug::UntrackedRead]), ["restart secrets default/b"]);
     assert_eq!(findings(&[]), [""; 0]);
 }

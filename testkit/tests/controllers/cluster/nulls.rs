@@ -41,22 +41,31 @@ fn null_among_strings_becomes_an_empty_string(cluster: Cluster) {
     assert_eq!(pod["spec"]["containers"][0]["resources"]["limits"], json!({"cpu": "0"}));
 }
 
+#[derive(Default, serde::Deserialize, serde::Serialize)]
+#[serde(default)]
+struct Fields {
+    text: Value,
+    inner: Value,
+    list: Value,
+}
+
 /// Runs inside another test, which shares its real server.
 pub(super) fn check(cluster: &Cluster) {
     cluster.apply(&definition()).unwrap();
 
     let factory: Factory = cluster.factory().unwrap();
     let parts = factory.informer_of::<DynamicObject>(PARTS);
-    Controller::new(parts.clone()).field_manager("test").manages(&parts).start(|key, cx| {
-        let Some(parent) = cx.get(&key).filter(|_| key.name() == "parent") else { return Ok(Outcome::done()) };
+    let controller = Controller::new(parts.clone()).field_manager("test").manages(&parts);
+    let reconciler = controller.only(|part| part.key().name() == "parent").reconcile(|parent, cx| {
         let spec = parent.parse::<Value>()?["spec"].take();
         let text = &spec["text"];
         let fields = json!({"text": text, "inner": {"text": text}, "list": [{"text": text}]});
         let child = Child::new(part("child", fields.clone()));
         cx.apply_child(&parent, if spec["inner"].is_object() { child.keep_nulls() } else { child })?;
-        cx.set_status(&parent, fields, Vec::new())?;
-        Ok(Outcome::done())
+        cx.report(&parent, |status: &mut Fields| *status = serde_json::from_value(fields).unwrap())?;
+        Ok(End::complete())
     });
+    reconciler.without_status().start();
     let problems = |spec: Value| {
         cluster.apply(&part("parent", spec).to_string()).unwrap();
         cluster.wait_idle(&factory).unwrap().problems

@@ -26,8 +26,7 @@ fn setup(factory: &Factory, release: Release) {
     let deployments = factory.informer_of::<DynamicObject>(DEPLOYMENTS);
     let maps = factory.informer_of::<DynamicObject>(MAPS);
     let controller = Controller::new(factory.informer_with(web)).field_manager("test").manages(&deployments);
-    controller.manages(&maps).supports_plan().start(move |key, cx| {
-        let Some(parent) = cx.get(&key) else { return Ok(Outcome::done()) };
+    let reconciler = controller.manages(&maps).supports_plan().reconcile(move |parent, cx| {
         let map = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "config"}, "data": {"v": release.config}});
         let map: Value = cx.apply_child(&parent, map)?.parse()?;
         let labels = json!({"app": "web"});
@@ -38,9 +37,9 @@ fn setup(factory: &Factory, release: Release) {
             "spec": {"selector": {"matchLabels": labels}, "template": pod},
         });
         cx.apply_child(&parent, deployment)?;
-        cx.prune_children(&parent)?;
-        Ok(Outcome::done())
-    });
+        Ok(End::complete())
+});
+    reconciler.start();
 }
 
 fn plan(cluster: &Cluster, release: Release) -> Plan {

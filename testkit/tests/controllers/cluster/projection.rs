@@ -156,11 +156,11 @@ fn projection_is_refused_as_a_child() {
     let factory: Factory = cluster.factory().unwrap();
     let (sender, results) = mpsc::channel();
     let secrets = Controller::new(factory.informer_with(secret_types()));
-    secrets.field_manager("test").manages_kind::<SecretType>().start(move |key, cx| {
-        let secret = cx.get(&key).unwrap();
+    let reconciler = secrets.field_manager("test").manages_kind::<SecretType>().reconcile(move |secret, cx| {
         _ = sender.send(cx.apply_child(&secret, &*secret).map(drop));
-        Ok(Outcome::done())
+        Ok(End::complete())
     });
+    reconciler.start();
     cluster.wait_idle(&factory).unwrap();
     let message = results.try_recv().unwrap().unwrap_err().to_string();
     assert!(message.contains("SecretType is a projection") && message.contains("merge_patch"), "{message}");

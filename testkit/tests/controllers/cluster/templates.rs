@@ -61,14 +61,14 @@ fn invalid_child_is_a_problem_of_the_reconcile() {
     let factory: Factory = cluster.factory().unwrap();
     let [maps, deployments] = ["configmaps", "deployments.apps"]
         .map(|name| factory.informer_with(InformerSpec::<DynamicObject>::of(name.parse().unwrap())));
-    Controller::new(maps).field_manager("test").manages(&deployments).start(|key, cx| {
-        let Some(parent) = cx.get(&key) else { return Ok(Outcome::done()) };
+    let reconciler = Controller::new(maps).field_manager("test").manages(&deployments).reconcile(|parent, cx| {
         let mut child = object("Deployment");
         child["metadata"]["name"] = "a".into();
         child["spec"]["template"]["metadata"]["labels"]["version"] = "app:1".into();
         cx.apply_child(&parent, child)?;
-        Ok(Outcome::done())
+        Ok(End::complete())
     });
+    reconciler.start();
     let problems = cluster.wait_idle(&factory).unwrap().problems;
     assert!(
         problems.len() == 1 && problems[0].contains(r#"spec.template.labels: Invalid value: "app:1""#),

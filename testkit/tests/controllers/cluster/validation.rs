@@ -77,18 +77,21 @@ fn a_job_is_recreated_and_a_strategy_is_repaired(cluster: &Cluster) {
     let factory: Factory = cluster.factory().unwrap();
     let parents = factory.informer_with(InformerSpec::<ConfigMap>::new().namespace("default"));
     let controller = Controller::new(parents).field_manager("test").manages(&factory.informer::<Job>());
-    controller.manages(&factory.informer::<Deployment>()).start(|key, cx| {
-        let Some(parent) = cx.get(&key).filter(|_| key.name() == "a") else { return Ok(Outcome::done()) };
-        let data = json!(parent.data);
-        let [mut job, mut deployment] = ["Job", "Deployment"].map(object);
-        job["metadata"]["name"] = "a".into();
-        job["spec"]["template"]["spec"]["containers"][0]["image"] = data["image"].clone();
-        cx.apply_child(&parent, Child::new(job).recreate())?;
-        deployment["metadata"]["name"] = "a".into();
-        deployment["spec"]["strategy"]["type"] = data["strategy"].clone();
-        cx.apply_child(&parent, deployment)?;
-        Ok(Outcome::done())
-    });
+    let reconciler = controller
+        .manages(&factory.informer::<Deployment>())
+        .only(|map| map.key().name() == "a")
+        .reconcile(|parent, cx| {
+            let data = json!(parent.data);
+            let [mut job, mut deployment] = ["Job", "Deployment"].map(object);
+            job["metadata"]["name"] = "a".into();
+            job["spec"]["template"]["spec"]["containers"][0]["image"] = data["image"].clone();
+            cx.apply_child(&parent, Child::new(job).recreate())?;
+            deployment["metadata"]["name"] = "a".into();
+            deployment["spec"]["strategy"]["type"] = data["strategy"].clone();
+            cx.apply_child(&parent, deployment)?;
+            Ok(End::complete())
+        });
+    reconciler.start();
     let uids = ["{image: 'a:1'}", "{image: 'a:2', strategy: Recreate}"].map(|data| {
         cluster.apply(&format!("{{apiVersion: v1, kind: ConfigMap, metadata: {{name: a}}, data: {data}}}")).unwrap();
         assert_eq!(cluster.wait_idle(&factory).unwrap().problems, [""; 0]);

@@ -33,7 +33,7 @@ fn two_keys_that_write_one_field_are_named() {
 #[test]
 fn condition_that_stays_after_a_fault_is_named_by_its_type() {
     let explorer = declared(|it| match it.apply(service()) {
-        Ok(_) => it.report([Condition::new("Ready", true, "Applied", "")]),
+        Ok(_) => Ok(End::complete()),
         Err(error) => it.report([Condition::new("Error", true, "Failed", "")]).and(Err(error)),
     });
     let report = explorer.step("create", image("v1")).replay("rejected/1/1").unwrap();

@@ -9,6 +9,16 @@ pub(super) const DEPLOYMENT: &str = "deployments.apps default/a";
 
 type Step = Box<dyn Fn(&Cluster) -> Result<(), informer_testkit::Error>>;
 
+/// The status fields of all tests.
+#[derive(Default, serde::Deserialize, serde::Serialize)]
+#[serde(default, rename_all = "camelCase")]
+struct Fields {
+    last_checked: Value,
+    login: Value,
+    phase: Value,
+    replicas: Value,
+}
+
 /// One reconcile of an existing Site. `children` of `site` is the cache of ConfigMaps.
 pub(super) struct Declared {
     pub(super) site: Site,
@@ -20,14 +30,17 @@ impl Declared {
         Ok(self.site.cx.apply_child(&self.site.object, child.into())?)
     }
 
-    pub(super) fn prune(&self) -> Result<Outcome> {
-        self.site.cx.prune_children(&self.site.object)?;
-        Ok(Outcome::done())
+    pub(super) fn report(&self, conditions: impl IntoIterator<Item = Condition>) -> Result {
+        for condition in conditions {
+            self.site.cx.report_condition(condition)?;
+        }
+        Ok(())
     }
 
-    pub(super) fn report(&self, conditions: impl IntoIterator<Item = Condition>) -> Result<Outcome> {
-        self.site.cx.set_status(&self.site.object, (), Vec::from_iter(conditions))?;
-        Ok(Outcome::done())
+    /// Replaces the [`Fields`] of the status.
+    pub(super) fn report_fields(&self, fields: Value) -> Result {
+        let fields = serde_json::from_value(fields).unwrap();
+        Ok(self.site.cx.report(&self.site.object, |status: &mut Fields| *status = fields)?)
     }
 
     /// A tracked read of the image in the ConfigMap that the spec names.
@@ -40,20 +53,21 @@ impl Declared {
 /// Starts a controller that manages Deployments, Services and Secrets, and may read ConfigMaps.
 pub(super) fn start_declared(
     factory: &Factory,
-    reconcile: impl Fn(&Declared) -> Result<Outcome> + Send + Sync + 'static,
+    reconcile: impl Fn(&Declared) -> Result<End> + Send + Sync + 'static,
 ) -> RunningController {
     let [sites, deployments, services, secrets, maps] =
         [SITES, DEPLOYMENTS, SERVICES, SECRETS, MAPS].map(|it| factory.informer_of::<DynamicObject>(it));
     let controller = Controller::new(sites).field_manager("sites").reads(&maps);
-    controller.manages(&deployments).manages(&services).manages(&secrets).start(move |key, cx| {
-        let Some(object) = cx.get(&key) else { return Ok(Outcome::done()) };
-        let site = Site { json: object.parse()?, object, cx, children: maps.lister() };
-        reconcile(&Declared { spec: site.json["spec"].clone(), site })
-    })
+    let reconciler =
+        controller.manages(&deployments).manages(&services).manages(&secrets).reconcile(move |object, cx| {
+            let site = Site { json: object.parse()?, object, cx, children: maps.lister() };
+            reconcile(&Declared { spec: site.json["spec"].clone(), site })
+        });
+    reconciler.start()
 }
 
 pub(super) fn declared(
-    reconcile: impl Fn(&Declared) -> Result<Outcome> + Clone + Send + Sync + 'static,
+    reconcile: impl Fn(&Declared) -> Result<End> + Clone + Send + Sync + 'static,
 ) -> Explorer<Factory> {
     Explorer::new(move |factory| Ok(start_declared(factory, reconcile.clone()))).manifest(CRD)
 }

@@ -100,8 +100,7 @@ fn heavy_declared_children_with_a_password_and_its_checksum_raise_no_alarm() {
         let [sites, secrets, deployments] =
             [SITES, SECRETS, DEPLOYMENTS].map(|it| factory.informer_of::<DynamicObject>(it));
         let controller = Controller::new(sites).field_manager("sites").manages(&secrets).manages(&deployments);
-        Ok(controller.start(|key, cx| {
-            let Some(site) = cx.get(&key) else { return Ok(Outcome::done()) };
+        let reconciler = controller.reconcile(|site, cx| {
             let (image, metadata) = (site.parse::<Value>()?["spec"]["image"].take(), json!({"name": "a"}));
             let secret = json!({"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "stringData": {"password": token()}});
             let secret: Value = cx.apply_child(&site, Child::new(secret).create_only().outlive_parent())?.parse()?;
@@ -110,9 +109,9 @@ fn heavy_declared_children_with_a_password_and_its_checksum_raise_no_alarm() {
             spec["template"]["metadata"]["annotations"] = json!({"inputs": format!("{:x}", hasher.hash_one(json!([secret["data"], image]).to_string()))});
             let deployment = json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": metadata, "spec": spec});
             cx.apply_child(&site, Child::new(deployment).recreate())?;
-            cx.prune_children(&site)?;
-            Ok(Outcome::done())
-        }))
+            Ok(End::complete())
+});
+        Ok(reconciler.start())
     });
     let report = clean_report(with_site(explorer).step("upgrade", image("v2")));
     assert!(!report.masked.iter().any(|line| line.contains("informer-child")), "{report}");

@@ -11,20 +11,20 @@ fn public_then_private(explorer: Explorer<Factory>) -> Explorer<Factory> {
 
 #[test]
 #[ignore = "heavy"]
-fn heavy_missing_prune_is_found_behind_a_step_that_marks_a_child_as_ready() {
+fn heavy_reconciler_that_never_completes_is_found_behind_a_step_that_marks_a_child_as_ready() {
     let explorer = |prunes: bool| {
         public_then_private(declared(move |it| {
             if !it.apply(web(&it.spec["image"]))?.readiness()?.is_ready() {
-                return Ok(Outcome::done());
+                return Ok(End::paused());
             }
             if it.spec["public"] == true {
                 it.apply(service())?;
             }
-            if prunes { it.prune() } else { Ok(Outcome::done()) }
+            Ok(if prunes { End::complete() } else { End::paused() })
         }))
     };
     let finding = only_finding(explorer(false), "history/3", "services default/a", "it exists, but does not when");
-    assert!(finding.cause.contains("does not call `prune_children`"), "{finding}");
+    assert!(finding.cause.contains("needs `End::complete`"), "{finding}");
     // During the upgrade, the reconcile returns early and the Service stays.
     let upgrade = spec(json!({"image": "v2", "public": true}));
     _ = passes_downtime(
@@ -40,11 +40,12 @@ fn a_prune_that_waits_for_readiness_is_told_from_a_missing_one() {
             if it.spec["public"] == true {
                 it.apply(service())?;
             }
-            let readiness = it.site.cx.readiness()?;
-            if prunes && readiness.is_ready() {
-                it.prune()?;
-            }
-            it.report([readiness.into()])
+            let is_ready = it.site.cx.readiness()?.is_ready();
+            Ok(match (prunes, is_ready) {
+                (true, true) => End::complete(),
+                (true, false) => End::waiting("NotReady", "the Deployment is not ready"),
+                (false, _) => End::paused(),
+            })
         });
         explorer.step("create", spec(json!({"image": "v1", "public": true}))).step("hide", spec(json!({"image": "v1"})))
     };
@@ -58,21 +59,21 @@ fn heavy_condition_that_is_never_cleared_is_found() {
     let after_missing_input = |clears: bool| {
         let explorer = declared(move |it| {
             let Some(image) = it.configured_image()? else {
-                return it.report([Condition::new("Degraded", true, "NoConfig", "")]);
+                it.report([Condition::new("Degraded", true, "NoConfig", "")])?;
+                return Ok(End::waiting("NoConfig", "the ConfigMap is missing"));
             };
             it.apply(web(&image))?;
-            it.prune()?;
-            it.report(clears.then(|| Condition::absent("Degraded")))
+            it.report(clears.then(|| Condition::absent("Degraded")))?;
+            Ok(End::complete())
         });
         explorer.step("create", spec(json!({"config": "c"}))).step("configure", put_config("c", "v1"))
     };
     let after_rollout = |clears: bool| {
         let explorer = declared(move |it| {
             let is_ready = it.apply(web(&it.spec["image"]))?.readiness()?.is_ready();
-            it.prune()?;
-            let ready = Condition::new("Ready", is_ready, "Checked", "");
             let degraded = (clears || !is_ready).then(|| Condition::new("Degraded", !is_ready, "Checked", ""));
-            it.report([ready].into_iter().chain(degraded))
+            it.report(degraded)?;
+            Ok(End::complete())
         });
         explorer.step("create", image("v1")).step("ready", replicas_ready(1))
     };
@@ -206,9 +207,8 @@ fn heavy_kept_create_only_and_released_children_raise_no_alarm() {
         if it.spec["public"] == true {
             it.apply(Child::new(service()).keep())?;
         }
-        it.prune()?;
-        it.site.cx.set_status(&it.site.object, json!({"login": login["data"]["for"]}), [])?;
-        Ok(Outcome::done())
+        it.report_fields(json!({"login": login["data"]["for"]}))?;
+        Ok(End::complete())
     });
     let explorer = explorer.step("create", spec(json!({"image": "v1", "replicas": 1, "public": true})));
     let explorer = explorer.step("change", spec(json!({"image": "v2", "replicas": 2}))).step("delete", delete);

@@ -7,7 +7,7 @@ use informer_blocking::Child;
 const SETS: Resource = Resource::namespaced("apps", "v1", "statefulsets", "StatefulSet");
 const JOBS: Resource = Resource::namespaced("batch", "v1", "jobs", "Job");
 
-/// A controller that manages `kinds`, which need not be installed.
+/// A controller that manages `kinds`, which need not be installed. It is complete if `reconcile` succeeds.
 fn managing(
     kinds: Vec<Resource>,
     rollout: Option<Rollout>,
@@ -22,12 +22,11 @@ fn managing(
         if let Some(rollout) = &rollout {
             controller = controller.rollout(rollout.clone());
         }
-        Ok(controller.start(move |key, cx| {
-            if let Some(site) = cx.get(&key) {
-                reconcile(&cx, &site, site.parse::<Value>()?["spec"].take())?;
-            }
-            Ok(Outcome::done())
-        }))
+        let reconciler = controller.reconcile(move |site, cx| {
+            reconcile(&cx, &site, site.parse::<Value>()?["spec"].take())?;
+            Ok(End::complete())
+        });
+        Ok(reconciler.start())
     });
     explorer.manifest(CRD)
 }
@@ -36,8 +35,6 @@ fn managing(
 fn the_operator_of_the_readme_passes() {
     let explorer = managing(vec![DEPLOYMENTS], None, |cx, site, spec| {
         cx.apply_child(site, web(&spec["image"]))?;
-        cx.prune_children(site)?;
-        cx.set_status(site, (), [cx.readiness()?.into()])?;
         Ok(())
     });
     let explorer = explorer.step("create", image("v1")).step("ready", replicas_ready(1)).step("upgrade", image("v2"));
@@ -57,7 +54,7 @@ fn heavy_database_of_the_children_page_passes() {
         let mut init = object(JOBS, "a", json!({"spec": {"template": pod(&json!("init"))}}));
         init["spec"]["template"]["spec"]["restartPolicy"] = "Never".into();
         cx.apply_child(db, Child::new(init).run_once())?;
-        Ok(cx.prune_children(db)?)
+        Ok(())
     });
     let complete = json!({"status": {"succeeded": 1, "conditions": [{"type": "Complete", "status": "True"}]}});
     let explorer = explorer
@@ -71,16 +68,8 @@ fn heavy_database_of_the_children_page_passes() {
 #[test]
 fn the_staged_rollout_of_the_upgrades_page_passes() {
     let explorer = managing(vec![DEPLOYMENTS], Some(Rollout::new("1").max_parents(2)), |cx, db, spec| {
-        let apply = || {
-            if !cx.may_roll_out(db)? {
-                return Ok(());
-            }
-            cx.apply_child(db, web(&spec["image"]))?;
-            cx.prune_children(db)
-        };
-        let result = apply();
-        cx.set_status(db, json!({}), [cx.ready_condition(&result)])?;
-        Ok(result?)
+        cx.apply_child(db, web(&spec["image"]))?;
+        Ok(())
     });
     _ = passes_downtime(
         explorer.step("create", image("v1")).step("ready", replicas_ready(1)).step("upgrade", image("v2")),
@@ -96,7 +85,7 @@ fn heavy_optional_kind_of_its_page_passes() {
             Err(error) if error.is_not_installed() => {}
             result => _ = result?,
         }
-        Ok(cx.prune_children(site)?)
+        Ok(())
     });
     let crd = CRD.replace("sites", "monitors").replace("Site", "Monitor");
     let explorer = explorer.step("create", image("v1")).step("install", move |cluster| cluster.apply(&crd));
@@ -105,12 +94,12 @@ fn heavy_optional_kind_of_its_page_passes() {
 
 #[test]
 fn the_finalizer_of_the_client_page_passes() {
-    let explorer = managing(Vec::new(), None, |cx, site, _| {
-        let sites = cx.client().api_of::<DynamicObject>(SITES);
-        if let Some(site) = sites.reconcile_finalizer(site, "example.com/dns", || Ok::<_, ReconcileError>(()))? {
-            cx.set_status(&site, (), [Condition::new("Published", true, "RecordCreated", "")])?;
+    let explorer = explorer(MAPS, |site| {
+        let cleanup = || Ok::<_, ReconcileError>(());
+        match site.api(SITES).reconcile_finalizer(&site.object, "example.com/dns", cleanup)? {
+            Some(_) => site.set_status(json!({"published": true})),
+            None => Ok(()),
         }
-        Ok(())
     });
-    _ = passes_downtime(explorer.step("create", image("v1")).step("move", image("v2")).step("delete", delete));
+    _ = passes_downtime(explorer.step("move", image("v2")).step("delete", delete));
 }

@@ -15,14 +15,13 @@ fn settling_and_status_less_children_are_clean() {
     let explorer = Explorer::new(|factory: &Factory| {
         let [sites, things, notes] = [SITES, THINGS, NOTES].map(|it| factory.informer_of::<DynamicObject>(it));
         let controller = Controller::new(sites).field_manager("sites").manages(&things).manages(&notes);
-        Ok(controller.start(|key, cx| {
-            let Some(site) = cx.get(&key) else { return Ok(Outcome::done()) };
+        let reconciler = controller.reconcile(|site, cx| {
             let spec = site.parse::<Value>()?["spec"].take();
             cx.apply_child(&site, Child::new(object(THINGS, "a", json!({"spec": spec}))))?;
             cx.apply_child(&site, Child::new(object(NOTES, "a", json!({}))))?;
-            cx.set_status(&site, (), [cx.readiness()?.into()])?;
-            Ok(Outcome::done())
-        }))
+            Ok(End::complete())
+        });
+        Ok(reconciler.start())
     });
     let ready = json!({"status": {"conditions": [{"type": "Ready", "status": "True"}]}});
     let is_ready =

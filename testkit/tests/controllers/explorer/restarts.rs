@@ -21,7 +21,7 @@ fn heavy_untracked_read_is_named_despite_an_hourly_requeue() {
             let untracked = it.site.cached("c").map(|map| map["data"]["image"].clone());
             let image = if is_tracked { it.configured_image()? } else { untracked };
             it.apply(web(&image.ok_or("no image")?))?;
-            Ok(Outcome::requeue_after(requeue))
+            Ok(End::complete().requeue_after(requeue))
         }))
     };
     let finding = only_finding(explorer(false, HOUR), "restart/2", DEPLOYMENT, r#"image from "v1" to "v2""#);
@@ -108,7 +108,7 @@ fn the_order_of_a_hash_map_is_found_in_a_list_a_text_and_a_hash() {
                     let container = child["spec"]["template"]["spec"]["containers"][0].as_object_mut().unwrap();
                     container.extend(render(names).as_object().unwrap().clone());
                     it.apply(child)?;
-                    it.prune()
+                    Ok(End::complete())
                 }))
             });
             with_site(explorer)

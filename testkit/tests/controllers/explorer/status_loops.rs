@@ -10,33 +10,34 @@ const PHASES: u64 = 25;
 
 const LOOP: &str = "each reconcile changes its status";
 
-fn write_time(it: &Declared) -> Result<Outcome> {
+fn write_time(it: &Declared) -> Result<End> {
     let now = SystemTime::UNIX_EPOCH.elapsed().unwrap().as_micros() as u64;
-    it.site.cx.set_status(&it.site.object, json!({"lastChecked": now}), Vec::new())?;
-    Ok(Outcome::requeue_after(Duration::from_secs(60)))
+    it.report_fields(json!({"lastChecked": now}))?;
+    Ok(End::complete().requeue_after(Duration::from_secs(60)))
 }
 
 /// The long number in the message looks like a time to the library.
-fn advance(it: &Declared) -> Result<Outcome> {
+fn advance(it: &Declared) -> Result<End> {
     let phase = PHASES.min(it.site.json["status"]["phase"].as_u64().unwrap_or(0) + 1);
     let condition = Condition::new("Copying", true, "Copying", format!("{phase}000000 bytes"));
-    it.site.cx.set_status(&it.site.object, json!({"phase": phase}), vec![condition])?;
-    Ok(Outcome::done())
+    it.report_fields(json!({"phase": phase}))?;
+    it.report([condition])?;
+    Ok(End::complete())
 }
 
 /// Explores a controller that ignores the updates which leave a Site with such a status.
-fn ignoring_updates(is_ignored: fn(&Value) -> bool, reconcile: fn(&Declared) -> Result<Outcome>) -> Explorer<Factory> {
+fn ignoring_updates(is_ignored: fn(&Value) -> bool, reconcile: fn(&Declared) -> Result<End>) -> Explorer<Factory> {
     with_site(Explorer::new(move |factory: &Factory| {
         let sites = factory.informer_of::<DynamicObject>(SITES);
         let children = sites.lister();
         let controller = Controller::new(sites).field_manager("sites").when_fn(move |event| {
             !matches!(event, Notification::Updated { new, .. } if is_ignored(&new.parse::<Value>().unwrap()["status"]))
         });
-        Ok(controller.start(move |key, cx| {
-            let Some(object) = cx.get(&key) else { return Ok(Outcome::done()) };
+        let reconciler = controller.reconcile(move |object, cx| {
             let site = Site { json: object.parse()?, object, cx, children: children.clone() };
             reconcile(&Declared { spec: Value::Null, site })
-        }))
+        });
+        Ok(reconciler.start())
     }))
 }
 

@@ -7,19 +7,18 @@ use super::*;
 fn site_operator(returns_early: bool) -> Explorer<Factory> {
     declared(move |it| {
         let Some(image) = it.configured_image()? else {
-            if !returns_early {
-                it.prune()?;
-            }
-            return it.report([Condition::new("Ready", false, "NoImage", "the ConfigMap has no image")]);
+            return Ok(if returns_early {
+                End::waiting("NoImage", "the ConfigMap has no image")
+            } else {
+                End::complete()
+            });
         };
         let deployment: Value = it.apply(web(&image))?.parse()?;
         if it.spec["public"] == true {
             it.apply(service())?;
         }
-        it.prune()?;
-        let status = json!({"replicas": deployment["status"]["replicas"]});
-        it.site.cx.set_status(&it.site.object, status, [it.site.cx.readiness()?.into()])?;
-        Ok(Outcome::done())
+        it.report_fields(json!({"replicas": deployment["status"]["replicas"]}))?;
+        Ok(End::complete())
     })
     .manifest(config("old", "v1"))
     .step("create", spec(json!({"config": "old", "public": true})))
@@ -34,7 +33,7 @@ fn heavy_missing_input_calls_for_an_early_return_and_not_for_a_prune() {
     };
     let finding =
         only_finding(explorer(false), "history/3", DEPLOYMENT, "deleted while configmaps default/new was missing");
-    assert!(finding.cause.contains("return early"), "{finding}");
+    assert!(finding.cause.contains("return `End::waiting`"), "{finding}");
     _ = passes_downtime(explorer(true));
 }
 
@@ -126,7 +125,7 @@ fn a_rejected_change_that_is_taken_back_raises_no_alarm() {
         let mut child = service();
         child["spec"]["clusterIP"] = it.spec["address"].clone();
         it.apply(child)?;
-        it.prune()
+        Ok(End::complete())
     });
     let address = |address: &str| spec(json!({"address": address}));
     let explorer = explorer.step("create", address("10.96.0.1")).step("move", address("10.96.0.2"));

@@ -22,7 +22,6 @@ pub(super) struct Fleet {
     running: Option<RunningOperator<Factory>>,
     previous: Option<PreviousRelease>,
     pub(super) site: Site,
-    pub(super) form: Form,
     revision: &'static str,
     probes: Probes,
     last_probe: usize,
@@ -52,7 +51,7 @@ fn text(value: &Value) -> &str {
 
 impl Fleet {
     /// Has no parents and no operator yet.
-    pub(super) fn new(site: Site, form: Form) -> Self {
+    pub(super) fn new(site: Site) -> Self {
         let history = Arc::new(Mutex::new(History::default()));
         let observer: blocking::Factory = site.cluster.factory().unwrap();
         let watch = |resource, record: fn(&mut History, String, Option<Value>)| {
@@ -89,7 +88,6 @@ impl Fleet {
             running: None,
             previous: None,
             site,
-            form,
             revision: "",
             probes: Probes::default(),
             last_probe: 0,
@@ -102,7 +100,7 @@ impl Fleet {
     pub(super) fn simulated(namespace: &str, count: usize) -> Self {
         let site = Site::on(recording::simulated_cluster(), namespace, false);
         install_definition(&site);
-        let mut fleet = Fleet::new(site, Form::Reconciler);
+        let mut fleet = Fleet::new(site);
         fleet.install(count);
         fleet
     }
@@ -152,7 +150,7 @@ impl Fleet {
     fn operator(&self, release: Release) -> Operator {
         let namespace = &self.site.namespace;
         let operator = Operator::new("db-operator", "1").namespaces([namespace]).without_leader_election();
-        release.add_to(operator, namespace, self.form, self.probes.clone())
+        release.add_to(operator, namespace, self.probes.clone())
     }
 
     /// Changes an input of all parents.

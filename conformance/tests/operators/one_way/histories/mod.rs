@@ -9,7 +9,7 @@ mod warnings;
 
 use super::*;
 use fleet::Fleet;
-use release::{Form, Release};
+use release::Release;
 use std::collections::BTreeSet;
 use std::time::Duration;
 

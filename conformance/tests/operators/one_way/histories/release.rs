@@ -4,14 +4,6 @@ use super::*;
 use informer_tokio::Sharding;
 use std::collections::BTreeMap;
 
-/// How the operator is written.
-#[derive(Clone, Copy, Debug)]
-pub(super) enum Form {
-    Reconciler,
-    /// With `Controller::start` and `may_roll_out`.
-    GateCall,
-}
-
 #[derive(Clone)]
 pub(super) struct Release {
     pub(super) revision: &'static str,
@@ -61,23 +53,15 @@ impl Release {
     }
 
     /// Adds its controller to `operator`, which watches `namespace`.
-    pub(super) fn add_to(self, operator: Operator, namespace: &str, form: Form, probes: Probes) -> Operator {
+    pub(super) fn add_to(self, operator: Operator, namespace: &str, probes: Probes) -> Operator {
         let shards = self.shards;
         let process = Arc::new(Process { release: self, probes });
-        let namespace = namespace.to_string();
-        match (form, shards) {
-            (Form::Reconciler, None) => operator.controller(move |dbs| process.reconciler(dbs)),
-            (Form::Reconciler, Some(shards)) => {
-                let sharding = Sharding::new("db-operator", shards).namespace(&namespace);
+        match shards {
+            None => operator.controller(move |dbs| process.reconciler(dbs)),
+            Some(shards) => {
+                let sharding = Sharding::new("db-operator", shards).namespace(namespace);
                 operator.sharded(sharding, InformerSpec::new, move |dbs| process.reconciler(dbs))
             }
-            (Form::GateCall, _) => operator.setup(move |manager| {
-                let dbs = manager.factory().informer_with(InformerSpec::new().namespace(&namespace));
-                let controller = process.declare(Controller::new(dbs).field_manager("db-operator"));
-                let process = Arc::clone(&process);
-                controller.start(move |key, cx| Arc::clone(&process).reconcile_with_may_roll_out(key, cx));
-                Ok(())
-            }),
         }
     }
 }
@@ -116,26 +100,6 @@ impl Process {
             return Ok(End::paused());
         }
         Ok(self.apply(&db, &cx, &settings).await?)
-    }
-
-    async fn reconcile_with_may_roll_out(
-        self: Arc<Self>,
-        key: Key,
-        cx: Context<Db>,
-    ) -> Result<Outcome, ReconcileError> {
-        let Some(db) = cx.get(&key) else { return Ok(Outcome::done()) };
-        let result = async {
-            let settings = self.prepare(&db, &cx).await?;
-            if db.spec["paused"] != true && cx.may_roll_out(&db).await? {
-                _ = self.apply(&db, &cx, &settings).await?;
-                cx.prune_children(&db).await?;
-            }
-            Ok::<(), Error>(())
-        };
-        let result = result.await;
-        cx.set_status(&db, json!({"members": 1}), [cx.ready_condition(&result)]).await?;
-        result?;
-        Ok(Outcome::done())
     }
 
     /// The work before the first child.

@@ -27,7 +27,7 @@ fn downgrade_by_an_old_standby_is_logged() {
         let election = LeaderElection::new("standby").namespace("standby").identity(image);
         let operator = Operator::new("db-operator", "1").namespaces(["standby"]);
         let operator = operator.options(move |options| options.leader_election(election.clone()));
-        fleet.site.run(&Release::of(image).add_to(operator, "standby", Form::Reconciler, Arc::default()))
+        fleet.site.run(&Release::of(image).add_to(operator, "standby", Arc::default()))
     };
     let await_revision = |revision: &str| {
         until(revision, || {

@@ -167,11 +167,11 @@ fn failed_job_stays_until_it_is_deleted_and_then_runs_again() {
 #[test]
 #[ignore = "needs a live cluster"]
 fn cleanup_deletes_each_child_once() {
-    let scene = live("lifetime-cleanup");
+    let mut scene = live("lifetime-cleanup");
+    scene.add_cleanup();
     let held = json!({"metadata": {"finalizers": ["example.com/hold"]}});
     let names: Vec<_> = (0..20).map(|n| format!("held{n}")).collect();
     scene.reach(&Vec::from_iter(names.iter().map(|name| object("ConfigMap", name, held.clone()))));
-    scene.send("PATCH", "Map", "parent", held);
     scene.send("DELETE", "Map", "parent", json!({}));
     scene.set_spec(json!({"cleanup": true}));
     let start = scene.proxy.requests().len();
@@ -181,7 +181,10 @@ fn cleanup_deletes_each_child_once() {
         scene.send("PATCH", "ConfigMap", name, json!({"metadata": {"finalizers": null}}));
     }
     eventually("the cleanup", || scene.result() == Some(Ok(())));
-    let calls = scene.calls_since(start);
-    assert_eq!(calls[0], "GET", "the parent is confirmed once");
-    assert_eq!(calls[1..], ["DELETE"; 20]);
+    let mut calls = scene.calls_since(start);
+    // Each run of the cleanup reads the parent, and no child is read.
+    let reads = scene.proxy.requests().split_off(start);
+    assert!(!reads.iter().any(|line| line.starts_with("GET") && line.contains("/configmaps/")), "{reads:?}");
+    calls.retain(|method| method != "GET");
+    assert_eq!(calls, ["DELETE"; 20]);
 }

@@ -13,16 +13,13 @@ fn start_operator() -> Factory {
     let factory: Factory = cluster().factory().unwrap();
     let informer = |resource| factory.informer_with(InformerSpec::<DynamicObject>::of(resource).namespace(NAMESPACE));
     let controller = Controller::new(informer(DATABASES)).field_manager("test");
-    [DEPLOYMENTS, STATEFUL_SETS, JOBS].into_iter().fold(controller, |all, kind| all.manages(&informer(kind))).start(
-        |key, cx| {
-            let Some(parent) = cx.get(&key) else { return Ok(Outcome::done()) };
-            let child = Child::new(parent.parse::<Value>()?["spec"]["child"].take()).recreate();
-            let result = cx.apply_child(&parent, child);
-            cx.set_status(&parent, (), [cx.ready_condition(&result)])?;
-            result?;
-            Ok(Outcome::done())
-        },
-    );
+    let controller =
+        [DEPLOYMENTS, STATEFUL_SETS, JOBS].into_iter().fold(controller, |all, kind| all.manages(&informer(kind)));
+    let reconciler = controller.reconcile(|parent, cx| {
+        cx.apply_child(&parent, Child::new(parent.parse::<Value>()?["spec"]["child"].take()).recreate())?;
+        Ok(End::complete())
+    });
+    reconciler.start();
     factory.start();
     factory
 }
@@ -152,15 +149,14 @@ impl Family {
             |resource| factory.informer_with(InformerSpec::<DynamicObject>::of(resource).namespace(self.namespace));
         let reasons = Arc::clone(&self.reasons);
         let controller = Controller::new(informer(DATABASES)).field_manager("test");
-        controller.manages(&informer(self.kind.clone())).start(move |key, cx| {
-            let Some(parent) = cx.get(&key) else { return Ok(Outcome::done()) };
+        let reconciler = controller.manages(&informer(self.kind.clone())).reconcile(move |parent, cx| {
             let mut json = parent.parse::<Value>()?;
             cx.apply_child(&parent, Child::new(json["spec"]["child"].take()))?;
             let readiness = cx.readiness()?;
             reasons.lock().unwrap().push((json["metadata"]["generation"].as_i64().unwrap(), readiness.reason().into()));
-            cx.set_status(&parent, (), [readiness.into()])?;
-            Ok(Outcome::done())
+            Ok(End::complete())
         });
+        reconciler.start();
         factory.start();
         factory
     }

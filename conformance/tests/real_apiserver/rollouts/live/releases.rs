@@ -33,15 +33,11 @@ fn start(revision: &'static str, has_rollout: bool) -> Release {
     if has_rollout {
         controller = controller.rollout(Rollout::new(revision).max_parents(LIMIT));
     }
-    let controller = controller.start(move |key, cx| {
-        let Some(parent) = cx.get(&key) else { return Ok(Outcome::done()) };
-        if !has_rollout || cx.may_roll_out(&parent)? {
-            cx.apply_child(&parent, workload(&DEPLOYMENTS, key.name(), revision, 1))?;
-            cx.prune_children(&parent)?;
-        }
-        cx.set_status(&parent, json!({}), [cx.readiness()?.into()])?;
-        Ok(Outcome::done())
+    let reconciler = controller.reconcile(move |parent, cx| {
+        cx.apply_child(&parent, workload(&DEPLOYMENTS, parent.key().name(), revision, 1))?;
+        Ok(End::complete())
     });
+    let controller = reconciler.start();
     Release { replica: Replica::spawn(manager.handle(), || manager.run()), proxy, controller }
 }
 

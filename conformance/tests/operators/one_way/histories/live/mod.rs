@@ -13,24 +13,21 @@ const REPAIR_TIMEOUT: Duration = Duration::from_secs(1);
 /// More would be no faster on two cores, and would bring each step closer to its timeout.
 const SIDE_BY_SIDE: usize = 6;
 
-const BOTH: &[Form] = &[Form::Reconciler, Form::GateCall];
-const RECONCILER: &[Form] = &[Form::Reconciler];
-
-type History = (&'static str, fn(&mut Fleet), &'static [Form]);
+type History = (&'static str, fn(&mut Fleet));
 
 const HISTORIES: &[History] = &[
-    ("freeze", change_freeze_ends_after_a_broken_release, BOTH),
-    ("error", first_reconcile_of_each_parent_fails, BOTH),
-    ("late-crash", pods_crash_after_they_were_ready, RECONCILER),
-    ("edit", one_commit_upgrades_and_edits_every_parent, RECONCILER),
-    ("forgotten", release_forgets_its_stateful_set, RECONCILER),
-    ("drain", drain_of_some_parents, BOTH),
-    ("full-drain", drain_of_all_parents, BOTH),
-    ("fix", release_fixes_a_broken_fleet, BOTH),
-    ("restore", restore_without_workloads, BOTH),
-    ("pause", parents_are_paused_while_they_hold_slots, BOTH),
-    ("repair", waiting_parent_loses_its_service_and_renews_its_certificate, RECONCILER),
-    ("stuck-pod", rollback_from_pods_that_never_became_ready, RECONCILER),
+    ("freeze", change_freeze_ends_after_a_broken_release),
+    ("error", first_reconcile_of_each_parent_fails),
+    ("late-crash", pods_crash_after_they_were_ready),
+    ("edit", one_commit_upgrades_and_edits_every_parent),
+    ("forgotten", release_forgets_its_stateful_set),
+    ("drain", drain_of_some_parents),
+    ("full-drain", drain_of_all_parents),
+    ("fix", release_fixes_a_broken_fleet),
+    ("restore", restore_without_workloads),
+    ("pause", parents_are_paused_while_they_hold_slots),
+    ("repair", waiting_parent_loses_its_service_and_renews_its_certificate),
+    ("stuck-pod", rollback_from_pods_that_never_became_ready),
 ];
 
 #[test]
@@ -44,18 +41,15 @@ fn broken_release_stops_in_every_history() {
 fn run_side_by_side(histories: &[History]) {
     let cluster = live_cluster();
     install_definition(&Site::on(cluster.clone(), "histories", true));
-    let runs =
-        histories.iter().flat_map(|&(name, history, forms)| forms.iter().map(move |&form| (name, history, form)));
-    let runs = Mutex::new(runs);
+    let runs = Mutex::new(histories.iter());
     let next = || runs.lock().unwrap().next();
     let failed = Mutex::new(Vec::new());
     std::thread::scope(|scope| {
         for _ in 0..SIDE_BY_SIDE {
             scope.spawn(|| {
-                while let Some((name, history, form)) = next() {
-                    let namespace = format!("{name}-{form:?}").to_lowercase();
-                    let site = Site::on(cluster.clone(), &namespace, true);
-                    if catch_unwind(AssertUnwindSafe(|| history(&mut Fleet::new(site, form)))).is_err() {
+                while let Some(&(namespace, history)) = next() {
+                    let site = Site::on(cluster.clone(), namespace, true);
+                    if catch_unwind(AssertUnwindSafe(|| history(&mut Fleet::new(site)))).is_err() {
                         failed.lock().unwrap().push(namespace);
                     }
                 }
@@ -190,7 +184,7 @@ fn restore_without_workloads(fleet: &mut Fleet) {
     fleet.install(6);
     fleet.stop();
     let site = Site::on(fleet.site.cluster.clone(), &format!("{}-copy", fleet.site.namespace), true);
-    let mut restored = Fleet::new(site, fleet.form);
+    let mut restored = Fleet::new(site);
     for mut object in ["dbs", "configmaps"].into_iter().flat_map(|resource| fleet.site.list(resource)) {
         let metadata = &object["metadata"];
         object["metadata"] = json!({
@@ -210,11 +204,6 @@ fn restore_without_workloads(fleet: &mut Fleet) {
 }
 
 fn parents_are_paused_while_they_hold_slots(fleet: &mut Fleet) {
-    // A reconciler that calls `may_roll_out` sets `Ready` itself, and this one has applied no child.
-    let ready = match fleet.form {
-        Form::Reconciler => "Unknown",
-        Form::GateCall => "False",
-    };
     fleet.install(6);
     fleet.set_pods(&fleet.all(), "v2", PodState::Pending);
     fleet.deploy(Release::of("v2"));
@@ -223,14 +212,14 @@ fn parents_are_paused_while_they_hold_slots(fleet: &mut Fleet) {
     for name in &paused {
         fleet.site.edit(name, json!({"paused": true}));
     }
-    fleet.rest_at(&[(&format!("Progressing {ready}"), 2), ("Waiting True", 4)]);
+    fleet.rest_at(&[("Progressing Unknown", 2), ("Waiting True", 4)]);
     assert_eq!(fleet.ever_had("v2"), paused);
 
     // One is released, and the Pod of the other becomes ready.
     let released = paused.first().unwrap();
     fleet.mark(released, "annotations", "release:v2");
     fleet.set_pods(&(&fleet.all() - &names([released])), "v2", PodState::Ready);
-    fleet.reach(&[(&format!("Released {ready}"), 1), (&format!("Waiting {ready}"), 1), ("Complete True", 4)]);
+    fleet.reach(&[("Released Unknown", 1), ("Waiting Unknown", 1), ("Complete True", 4)]);
     fleet.set_pods(&paused, "v2", PodState::Ready);
     for name in &paused {
         fleet.site.edit(name, json!({"paused": false}));

@@ -5,17 +5,17 @@ use crate::one_way::claims::commands;
 use crate::one_way::log::{capture_warnings, lines_with};
 
 const HISTORIES: &[History] = &[
-    ("typo", edit_breaks_its_own_pods_during_a_good_release, RECONCILER),
-    ("paused", secret_is_deleted_between_releases_beside_a_paused_parent, RECONCILER),
-    ("withdrawn", upgraded_tenant_deletes_its_secret_before_a_rollback, RECONCILER),
-    ("scale-up", unready_tenant_edits_while_a_broken_release_is_stuck, RECONCILER),
-    ("withheld", waiting_parents_say_what_is_withheld, RECONCILER),
-    ("by-hand", waiting_parent_names_an_edited_child, RECONCILER),
-    ("blocked", stopped_rollout_names_its_holder_and_the_command, RECONCILER),
-    ("unbumped", new_image_without_a_new_revision_is_reported, RECONCILER),
+    ("typo", edit_breaks_its_own_pods_during_a_good_release),
+    ("paused", secret_is_deleted_between_releases_beside_a_paused_parent),
+    ("withdrawn", upgraded_tenant_deletes_its_secret_before_a_rollback),
+    ("scale-up", unready_tenant_edits_while_a_broken_release_is_stuck),
+    ("withheld", waiting_parents_say_what_is_withheld),
+    ("by-hand", waiting_parent_names_an_edited_child),
+    ("blocked", stopped_rollout_names_its_holder_and_the_command),
+    ("unbumped", new_image_without_a_new_revision_is_reported),
 ];
 
-const TAKEOVERS: &[History] = &[("alternating", releases_alternate_during_a_good_rollout, RECONCILER)];
+const TAKEOVERS: &[History] = &[("alternating", releases_alternate_during_a_good_rollout)];
 
 /// One parent has the default slot.
 const ONE_STOPPED: &[(&str, usize)] = &[("Progressing False", 1), ("Waiting True", 3)];

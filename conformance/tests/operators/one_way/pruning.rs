@@ -1,6 +1,7 @@
 //! What a complete reconcile prunes, and what it keeps.
 
 use super::*;
+use crate::stored;
 
 async fn reconcile(db: Obj<Db>, cx: Context<Db>) -> Result<End, ReconcileError> {
     let text = |member: &str| db.spec[member].as_str().unwrap_or("db");
@@ -132,6 +133,52 @@ fn leftover_is_reported_only_once_its_replacement_is_ready() {
     site.await_ready("db", ": StatefulSet broken: ");
 }
 
+/// The fixture has the objects of a live cluster, on which a reconciler of keys ran that was built against f0307a7c. It
+/// called `reconcile_finalizer`, `may_roll_out`, `apply_child`, `prune_children` and `set_status`. Never regenerate it.
+#[test]
+fn reconciler_takes_over_from_a_reconciler_of_keys_without_touching_a_child() {
+    const CHILDREN: [&str; 3] = ["configmaps", "services", "statefulsets"];
+    let recorded: stored::Objects = serde_json::from_str(include_str!("../stored/f0307a7c-keys.json")).unwrap();
+    let site = Site::simulated();
+    let operator = site.operator().controller(|dbs| {
+        let reconciler = declare(dbs).rollout(Rollout::new("2")).reconcile(|db, cx| async move {
+            let name = db.key().name();
+            for child in [config_map(name, ""), stateful_set(name, "db", name), service(name)] {
+                if child["kind"] != "Service" || db.spec["private"] != true {
+                    cx.apply_child(&db, child).await?;
+                }
+            }
+            cx.report(&db, |status: &mut Fields| status.members = 1)?;
+            Ok(End::complete())
+        });
+        reconciler.finalizer("example.com/backups", |_, _| async { Ok(End::complete()) })
+    });
+    site.run(&operator).stop().unwrap(); // installs the CRD
+    for plural in ["dbs"].into_iter().chain(CHILDREN) {
+        for object in &recorded[plural] {
+            stored::put(&site.cluster, plural, object);
+        }
+    }
+    let children = || CHILDREN.map(|plural| site.list(plural));
+    let before = children();
+
+    let running = site.run(&operator);
+    for name in ["a", "b", "c"] {
+        until("the revision", || condition(&site.get("dbs", name), "RolledOut")["message"] == "2");
+        let db = site.get("dbs", name);
+        assert_eq!(db["metadata"]["finalizers"], json!(["example.com/backups"]));
+        assert_eq!(db["status"]["members"], 1);
+    }
+    assert_eq!(site.cluster.wait_idle(running.factory()).unwrap().problems, [""; 0]);
+    assert_eq!(["a", "b", "c"].map(|name| site.ready(name)), ["True Ready: "; 3]);
+    assert_eq!(children(), before);
+
+    // The children and the finalizer are its own.
+    site.edit("a", json!({"private": true}));
+    site.cluster.delete("dbs", &site.key("b")).unwrap();
+    until("the pruning and the cleanup", || site.get("services", "a").is_null() && site.get("dbs", "b").is_null());
+}
+
 mod live {
     use super::*;
 
@@ -139,68 +186,5 @@ mod live {
     #[ignore = "needs a live cluster"]
     fn data_and_configuration_in_use_are_kept() {
         assert_data_is_kept(&Site::live("pruning"));
-    }
-
-    /// The reconciler of the manual of 9c0085d.
-    async fn released(key: Key, cx: Context<Db>) -> Result<Outcome, ReconcileError> {
-        let Some(db) = cx.get(&key) else { return Ok(Outcome::done()) };
-        let cleanup = || async { Ok(()) };
-        let Some(db) = cx.client().api().reconcile_finalizer(&db, "example.com/backups", cleanup).await? else {
-            return Ok(Outcome::done());
-        };
-        if cx.may_roll_out(&db).await? {
-            apply(&db, &cx).await?;
-            cx.prune_children(&db).await?;
-        }
-        cx.set_status(&db, json!({"members": 1}), [cx.readiness()?.into()]).await?;
-        Ok(Outcome::done())
-    }
-
-    async fn apply(db: &Obj<Db>, cx: &Context<Db>) -> Result<(), Error> {
-        let name = db.key().name();
-        for child in [config_map(name, ""), stateful_set(name, "db", name), service(name)] {
-            cx.apply_child(db, child).await?;
-        }
-        Ok(())
-    }
-
-    #[test]
-    #[ignore = "needs a live cluster"]
-    fn released_operator_moves_to_a_reconciler_and_back_without_touching_a_child() {
-        let site = Site::live("moving");
-        let old = site.operator().controller(|dbs: Controller<Db>| dbs.reconcile(|_, _| async { Ok(End::paused()) }));
-        site.run(&old).stop().unwrap(); // installs the CRD
-        let old = Operator::new("db-operator", "1").without_leader_election().setup(|manager| {
-            let dbs = manager.factory().informer_with(InformerSpec::new().namespace("moving"));
-            declare(Controller::new(dbs).field_manager("db-operator")).rollout(Rollout::new("1")).start(released);
-            Ok(())
-        });
-        let new = site.operator().controller(|dbs| {
-            let reconciler = declare(dbs).rollout(Rollout::new("2")).reconcile(|db, cx| async move {
-                apply(&db, &cx).await?;
-                cx.report(&db, |status: &mut Fields| status.members = 1)?;
-                Ok(End::complete())
-            });
-            reconciler.finalizer("example.com/backups", |_, _| async { Ok(End::complete()) })
-        });
-        let names = ["a", "b", "c"];
-        for name in names {
-            site.create(name, json!({}));
-        }
-        let mut first = None;
-        for (operator, revision) in [(&old, "1"), (&new, "2"), (&old, "1")] {
-            let running = site.run(operator);
-            for name in names {
-                until("the revision", || condition(&site.get("dbs", name), "RolledOut")["message"] == revision);
-                site.await_ready(name, "True Ready");
-                assert_eq!(site.get("dbs", name)["metadata"]["finalizers"], json!(["example.com/backups"]));
-            }
-            assert!(site.cluster.wait_idle(running.factory()).unwrap().problems.is_empty());
-            running.stop().unwrap();
-            let objects =
-                ["configmaps", "statefulsets", "services", "pods"].into_iter().flat_map(|kind| site.list(kind));
-            let versions: Vec<_> = objects.map(|object| object["metadata"]["resourceVersion"].clone()).collect();
-            assert_eq!(*first.get_or_insert(versions.clone()), versions, "revision {revision}");
-        }
     }
 }

@@ -4,6 +4,8 @@
 //! stopped in the rollout from release 1 to 2: `a` is complete, the new Pods of `b` fail, and `c` waits.
 //! `f0307a7c-crd.yaml` is the output of its command `crds`. Never regenerate these files; add others for a new release.
 
+mod databases;
+mod earlier;
 mod operator;
 
 use informer_core::__private::needs::mark_release;
@@ -17,21 +19,28 @@ const DEFINITION: &str = include_str!("f0307a7c-crd.yaml");
 
 const CHILDREN: [&str; 4] = ["secrets", "configmaps", "services", "deployments"];
 
-/// The recorded objects, by the plural of their resource.
-fn recorded() -> BTreeMap<String, Vec<Value>> {
+/// Recorded objects, by the plural of their resource.
+pub(crate) type Objects = BTreeMap<String, Vec<Value>>;
+
+/// Stores a recorded object in the simulator, with its uid, status and `managedFields`.
+pub(crate) fn put(cluster: &Cluster, plural: &str, object: &Value) {
+    let api_version = object["apiVersion"].as_str().unwrap();
+    let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
+    let resource = Resource::dynamic(group, version, plural, object["kind"].as_str().unwrap(), true);
+    cluster.server(|server| server.put(&resource, &object.to_string())).unwrap();
+}
+
+fn recorded() -> Objects {
     serde_json::from_str(include_str!("f0307a7c.json")).unwrap()
 }
 
-fn load(objects: &BTreeMap<String, Vec<Value>>) -> Cluster {
+fn load(objects: &Objects) -> Cluster {
     let cluster = Cluster::simulated().unwrap();
     cluster.apply(DEFINITION).unwrap();
     // The parents come first, or their children would be garbage.
     for plural in ["sites", "leases"].into_iter().chain(CHILDREN) {
         for object in &objects[plural] {
-            let api_version = object["apiVersion"].as_str().unwrap();
-            let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
-            let resource = Resource::dynamic(group, version, plural, object["kind"].as_str().unwrap(), true);
-            cluster.server(|server| server.put(&resource, &object.to_string())).unwrap();
+            put(&cluster, plural, object);
         }
     }
     cluster

@@ -40,7 +40,7 @@ fn unset_field_goes_whoever_has_written_it(cluster: &Cluster) {
         scene.assert_rests(&stored);
 
         let fewer = json!({"error": null, "map": {"b": null}, "atomic": null, "keyed": null});
-        assert_eq!(scene.report_fields(&fewer), "PATCH");
+        assert_eq!(scene.report_fields(&fewer), "GET PATCH");
         assert_eq!(scene.fields(), json!({"phase": "Ready", "theirs": 1, "map": {"a": 1, "theirs": 1}}));
         scene.assert_rests(&fewer);
     }

@@ -61,7 +61,7 @@ fn adoption_is_explicit_and_removes_the_previous_authors_fields() {
 fn pruning_spares_kept_and_foreign_children_and_create_only_is_not_overwritten() {
     let scene = Scene::new("children-options", "Map");
     let children = |password| [map("password", password, "create_only"), map("volume", "", "keep")];
-    assert_eq!(scene.want(&children("first")).unwrap(), "PATCH PATCH");
+    assert_eq!(scene.want(&children("first")).unwrap(), "GET PATCH PATCH PATCH", "two are for the creation note");
     assert_eq!(scene.want(&children("second")).unwrap(), "");
     let password = scene.get("ConfigMap", "password");
     assert_eq!(password["data"]["v"], "first");
@@ -72,7 +72,7 @@ fn pruning_spares_kept_and_foreign_children_and_create_only_is_not_overwritten()
         "sibling",
         json!({"metadata": {"ownerReferences": password["metadata"]["ownerReferences"]}}),
     ));
-    assert_eq!(scene.want(&[]).unwrap(), "GET DELETE");
+    assert_eq!(scene.want(&[]).unwrap(), "GET DELETE PATCH", "the note goes too");
     assert_eq!(scene.get("ConfigMap", "password"), Value::Null);
 }
 

@@ -130,7 +130,7 @@ fn placeholder_version_works_in_the_later_steps_of_a_reconcile() {
     let expected = "\
 Site later-steps/web
   change Site web: metadata.finalizers, metadata.labels.a
-  status: observedGeneration, set, updated
+  status: conditions[Ready], observedGeneration, set, updated
 Plan for 1 parent: 1 to change; no workload restarts.";
     assert_eq!(manager.plan().unwrap().to_string(), expected);
     assert_eq!(scene.snapshot(&[SITES]), before);

@@ -61,9 +61,25 @@ impl Scene<DynamicObject> {
 
     /// Leaves the entries of a release that used v1.
     fn run_old_release(&self) {
-        let status = json!({"status": {"phase": "Ready", "observedGeneration": 1}});
+        let condition = json!({
+            "type": "Ours", "status": "True", "reason": "Test", "message": "", "observedGeneration": 1,
+            "lastTransitionTime": "2026-01-01T00:00:00Z",
+        });
+        let status = json!({"status": {"phase": "Ready", "conditions": [condition]}});
         assert_eq!(self.apply_as("test-status", "v1", "/status", status).status, 200);
         assert_eq!(self.apply_as("test", "v1", "", json!({"metadata": {"finalizers": ["a.test/b"]}})).status, 200);
+    }
+
+    /// Reports the status that the old release has stored.
+    fn report_ready(&self) -> String {
+        self.report(json!({"phase": "Ready"}), &[Condition::new("Ours", true, "Test", "")])
+    }
+
+    #[track_caller]
+    fn assert_stays_ready(&mut self) {
+        assert_eq!(self.report_ready(), "");
+        self.restart();
+        assert_eq!(self.report_ready(), "", "after a restart");
     }
 
     fn label_as(&self, manager: &str, version: &str) -> test_support::http::Answer {
@@ -96,23 +112,23 @@ fn entries_of_an_old_api_version_move_once_and_block_no_apply() {
     assert_eq!([late.label_as("user", "v1").status, late.label_as("other", "v0").status], [200, 200]);
     assert_eq!(foreign.apply_as("user", "v1", "/status", json!({"status": ready})).status, 200);
 
-    assert_eq!(early.report_fields(&ready), "GET PATCH");
+    assert_eq!(early.report_ready(), "GET PATCH");
     assert_eq!(early.versions_of(&["test", "test-status"]), ["test v2", "test-status v2"]);
     assert_eq!(early.get()["metadata"]["generation"], 1);
-    early.assert_rests(&ready);
+    early.assert_stays_ready();
 
     with_versions(&cluster, &["v0", "v2"]);
     eventually("the server's failure", || late.label_as("bystander", "v2").status == 500);
     assert_eq!(early.label_as("user", "v2").status, 200);
 
-    assert_eq!(late.report_fields(&ready), "GET PATCH PATCH PATCH", "two are dry runs");
+    assert_eq!(late.report_ready(), "GET PATCH PATCH PATCH", "two are dry runs");
     let versions = late.versions_of(&["test", "test-status", "user", "other"]);
     assert_eq!(versions, ["test v2", "test-status v2", "user v2", "other v0"]);
     assert_eq!(late.label_as("user", "v2").status, 200);
-    late.assert_rests(&ready);
+    late.assert_stays_ready();
 
-    assert_eq!(foreign.report_fields(&ready), "GET PATCH PATCH PATCH PATCH", "claim, migration, claim and status");
-    assert_eq!(foreign.versions_of(&["test-status", "user"]), ["test-status v2", "user v2"]);
+    assert_eq!(foreign.report_ready(), "GET PATCH", "a merge patch needs no migration");
+    assert_eq!(foreign.versions_of(&["test-status"]), ["test-status v2"]);
 }
 
 #[test]

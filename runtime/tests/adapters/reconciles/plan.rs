@@ -107,7 +107,7 @@ Widget ns/a, ns/b
   status: release
 Widget ns/c
   create ConfigMap c
-  status: observedGeneration, release
+  status: conditions[Ready], observedGeneration, release
 Plan for 3 parents: 1 to create, 2 to change; no workload restarts.";
         assert_eq!(plan.to_string(), expected);
         assert_eq!(plan.exit_code(), 2);

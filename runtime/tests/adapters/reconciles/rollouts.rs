@@ -104,7 +104,7 @@ fn broken_release_stops_at_the_limit_and_the_previous_one_repairs_it() {
 }
 
 #[test]
-fn new_edited_and_released_parents_do_not_wait_but_held_ones_do() {
+fn new_and_released_parents_do_not_wait_but_held_and_edited_ones_do() {
     with_fleet(3, |cluster| {
         cluster.set_rollout_annotation("w0", Some("hold"));
         cluster.with_release(
@@ -116,9 +116,10 @@ fn new_edited_and_released_parents_do_not_wait_but_held_ones_do() {
                 cluster.patch_widget("w1", json!({"spec": {"suffix": "+edit"}}));
                 cluster.set_rollout_annotation("w2", Some("release:v2"));
                 cluster.patch_widget("w0", json!({"spec": {"suffix": "+edit"}}));
-                cluster.await_fleet(&["v1 Held!", "v2+edit Complete", "v2 Complete", "v2 Complete"]);
-                assert_eq!(cluster.stored(Widget::resource())[0]["status"]["observedGeneration"], 1);
-                cluster.set_rollout_annotation("w0", None);
+                cluster.await_fleet(&["v1 Held!", "v1 Waiting!", "v2 Complete", "v2 Complete"]);
+                for name in ["w0", "w1"] {
+                    cluster.set_rollout_annotation(name, Some("release:v2"));
+                }
                 cluster.await_fleet(&["v2+edit Complete", "v2+edit Complete", "v2 Complete", "v2 Complete"]);
             },
         );
@@ -172,8 +173,8 @@ fn parent_that_was_already_broken_blocks_until_the_timeout_and_a_success() {
                 }
                 cluster.await_fleet(&["v2+bad Repairing!", "v1 Waiting", "v1 Waiting"]);
                 // It is admitted beyond the limit, and shows that the revision works.
-                cluster.patch_widget("w1", json!({"spec": {"suffix": "+edit"}}));
-                cluster.await_fleet(&["v2+bad Repairing!", "v2+edit Complete", "v2 Complete"]);
+                cluster.set_rollout_annotation("w1", Some("release:v2"));
+                cluster.await_fleet(&["v2+bad Repairing!", "v2 Complete", "v2 Complete"]);
             },
         );
     });
@@ -200,7 +201,7 @@ fn parent_that_fails_or_has_lost_a_child_is_not_ready_while_it_waits_and_does_no
         cluster.with_release(
             "v2",
             |rollout| rollout.repair_timeout(Duration::from_secs(1)),
-            || cluster.await_fleet(&["v1 Progressing!", "v2 Complete", "v2 Complete"]),
+            || cluster.await_fleet(&["v1 Waiting!", "v2 Complete", "v2 Complete"]),
         );
     });
 }

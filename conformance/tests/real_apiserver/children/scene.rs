@@ -103,7 +103,11 @@ impl State {
         parent: &Parent,
         cx: &Context<DynamicObject>,
     ) -> Result<End, ReconcileError> {
-        if !std::mem::take(&mut self.is_requested) && !self.is_automatic {
+        // A reconcile that began before the request may have an older spec.
+        let generation = parent.metadata().generation;
+        let is_outdated =
+            cx.get(&parent.key().to_key()).is_some_and(|cached| cached.metadata().generation > generation);
+        if is_outdated || !(std::mem::take(&mut self.is_requested) || self.is_automatic) {
             return Ok(End::paused());
         }
         let result = function(parent, cx, self);
@@ -115,6 +119,8 @@ impl State {
         let Some(returned) = self.returned.take() else { return };
         self.result = Some(returned.and(match verdict {
             Verdict::Done | Verdict::RequeueAfter(_) => Ok(()),
+            // Everything was applied and pruned, but `Cache::MetadataOnly` cannot show the readiness of every kind.
+            Verdict::Retry(why) if why.contains("is ready: its informer caches only metadata") => Ok(()),
             failure => Err(format!("{AFTER_RECONCILER}: {failure:?}")),
         }));
     }

@@ -2,8 +2,10 @@
 
 use super::{KINDS, definition, object, resource};
 use crate::harness::{PATIENCE, eventually};
+use informer_blocking::monitoring::Observed;
 use informer_blocking::prelude::*;
-use informer_blocking::{MetadataOnly, Observed, RateLimiter, RunningController};
+use informer_blocking::queues::RateLimiter;
+use informer_blocking::{MetadataOnly, RunningController};
 use informer_core::controller::Verdict;
 use informer_runtime::operators::testing::AnyFactory;
 use informer_testkit::Cluster;

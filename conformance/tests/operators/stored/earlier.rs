@@ -132,9 +132,12 @@ fn objects_are_taken_over_without_a_write_to_a_child_or_the_loss_of_a_note() {
 /// A message for people may be reworded. Any other keeps its words, and may get those of a later release.
 #[track_caller]
 fn assert_condition_is_kept(old: &Value, new: &Value) {
-    for member in ["status", "observedGeneration", "lastTransitionTime", "reason"] {
+    for member in ["status", "observedGeneration", "lastTransitionTime"] {
         assert_eq!(new[member], old[member], "{old}\nbecame\n{new}");
     }
+    // A Pod that stays unready gets a diagnosis, which depends on its age.
+    let is_diagnosed = old["reason"] == "InProgress" && new["reason"] == "PodProblem";
+    assert!(is_diagnosed || new["reason"] == old["reason"], "{old}\nbecame\n{new}");
     if old["type"] != "Ready" && old["type"] != "DataIntact" {
         let [old_words, new_words] = [old, new].map(|it| Vec::from_iter(it["message"].as_str().unwrap().split(' ')));
         assert!(old_words.iter().all(|word| new_words.contains(word)), "{old}\nbecame\n{new}");

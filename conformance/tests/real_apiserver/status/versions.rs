@@ -106,7 +106,7 @@ fn entries_of_an_old_api_version_move_once_and_block_no_apply() {
     let cluster = Cluster::real().unwrap();
     with_versions(&cluster, &["v0", "v1", "v2"]);
     let ready = json!({"phase": "Ready"});
-    let [mut early, mut late, foreign] = ["early", "late", "foreign"].map(|name| Scene::v2(&cluster, name));
+    let [mut early, mut late, mut foreign] = ["early", "late", "foreign"].map(|name| Scene::v2(&cluster, name));
     early.run_old_release();
     late.run_old_release();
     assert_eq!([late.label_as("user", "v1").status, late.label_as("other", "v0").status], [200, 200]);
@@ -128,7 +128,8 @@ fn entries_of_an_old_api_version_move_once_and_block_no_apply() {
     late.assert_stays_ready();
 
     assert_eq!(foreign.report_ready(), "GET PATCH", "a merge patch needs no migration");
-    assert_eq!(foreign.versions_of(&["test-status"]), ["test-status v2"]);
+    assert_eq!(foreign.condition_types(), ["Ours"]);
+    foreign.assert_stays_ready();
 }
 
 #[test]

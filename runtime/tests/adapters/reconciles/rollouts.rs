@@ -9,29 +9,20 @@ fn rule(map: &Value) -> Readiness {
 
 fn start(widgets: Informer<DynamicObject>, maps: &Informer<DynamicObject>, revision: &'static str, rollout: Rollout) {
     let controller = Controller::new(widgets).field_manager("test").manages(maps).when(generation_changed());
-    controller.ready_when(ConfigMap::resource(), rule).rollout(rollout).start(move |key, cx| {
-        reconcile!({
-            let Some(widget) = cx.get(&key) else { return Ok(Outcome::done()) };
-            // Pruning is reached although `may_roll_out` may be false.
-            let mut result = Ok(());
-            if wait!(cx.may_roll_out(&widget))? {
+    let reconciler =
+        controller.ready_when(ConfigMap::resource(), rule).rollout(rollout).reconcile(move |widget, cx| {
+            reconcile!({
                 let suffix = widget.parse::<Value>()?["spec"]["suffix"].as_str().unwrap_or_default().to_string();
-                let name = if suffix == "invalid" { "" } else { key.name() };
-                result =
-                    wait!(cx.apply_child(&widget, &ConfigMap::new(name, &format!("{revision}{suffix}")))).map(drop);
-            }
-            if result.is_ok() {
-                result = wait!(cx.prune_children(&widget));
-            }
-            wait!(cx.set_status(&widget, json!({}), [cx.ready_condition(&result)]))?;
-            result?;
-            Ok(Outcome::done())
-        })
-    });
+                let name = if suffix == "invalid" { "" } else { widget.key().name() };
+                wait!(cx.apply_child(&widget, &ConfigMap::new(name, &format!("{revision}{suffix}"))))?;
+                Ok(End::complete())
+            })
+        });
+    reconciler.start();
 }
 
 impl Cluster {
-    /// Runs one release of the operator during `test`.
+    /// Runs one release of the operator during `test`. It has one slot, unless `settings` changes that.
     fn with_release(&self, revision: &'static str, settings: fn(Rollout) -> Rollout, test: impl FnOnce()) {
         let options = ManagerOptions::new().handle_signals(false);
         let manager = Manager::new(self.factory.client().clone(), options).unwrap();
@@ -41,7 +32,7 @@ impl Cluster {
             widgets,
             &manager.factory().informer_of(ConfigMap::resource()),
             revision,
-            settings(Rollout::new(revision)),
+            settings(Rollout::new(revision).max_parents(1)),
         );
         let handle = manager.handle();
         let run = background!(wait!(manager.run()));
@@ -113,7 +104,7 @@ fn broken_release_stops_at_the_limit_and_the_previous_one_repairs_it() {
 }
 
 #[test]
-fn new_edited_and_released_parents_do_not_wait_but_held_ones_do() {
+fn new_and_released_parents_do_not_wait_but_held_and_edited_ones_do() {
     with_fleet(3, |cluster| {
         cluster.set_rollout_annotation("w0", Some("hold"));
         cluster.with_release(
@@ -125,9 +116,10 @@ fn new_edited_and_released_parents_do_not_wait_but_held_ones_do() {
                 cluster.patch_widget("w1", json!({"spec": {"suffix": "+edit"}}));
                 cluster.set_rollout_annotation("w2", Some("release:v2"));
                 cluster.patch_widget("w0", json!({"spec": {"suffix": "+edit"}}));
-                cluster.await_fleet(&["v1 Held!", "v2+edit Complete", "v2 Complete", "v2 Complete"]);
-                assert_eq!(cluster.stored(Widget::resource())[0]["status"]["observedGeneration"], 1);
-                cluster.set_rollout_annotation("w0", None);
+                cluster.await_fleet(&["v1 Held!", "v1 Waiting!", "v2 Complete", "v2 Complete"]);
+                for name in ["w0", "w1"] {
+                    cluster.set_rollout_annotation(name, Some("release:v2"));
+                }
                 cluster.await_fleet(&["v2+edit Complete", "v2+edit Complete", "v2 Complete", "v2 Complete"]);
             },
         );
@@ -181,8 +173,8 @@ fn parent_that_was_already_broken_blocks_until_the_timeout_and_a_success() {
                 }
                 cluster.await_fleet(&["v2+bad Repairing!", "v1 Waiting", "v1 Waiting"]);
                 // It is admitted beyond the limit, and shows that the revision works.
-                cluster.patch_widget("w1", json!({"spec": {"suffix": "+edit"}}));
-                cluster.await_fleet(&["v2+bad Repairing!", "v2+edit Complete", "v2 Complete"]);
+                cluster.set_rollout_annotation("w1", Some("release:v2"));
+                cluster.await_fleet(&["v2+bad Repairing!", "v2 Complete", "v2 Complete"]);
             },
         );
     });
@@ -209,7 +201,7 @@ fn parent_that_fails_or_has_lost_a_child_is_not_ready_while_it_waits_and_does_no
         cluster.with_release(
             "v2",
             |rollout| rollout.repair_timeout(Duration::from_secs(1)),
-            || cluster.await_fleet(&["v1 Progressing!", "v2 Complete", "v2 Complete"]),
+            || cluster.await_fleet(&["v1 Waiting!", "v2 Complete", "v2 Complete"]),
         );
     });
 }
@@ -261,7 +253,7 @@ fn each_shard_has_its_own_slots() {
         let mut manager =
             Manager::new(cluster.factory.client().clone(), ManagerOptions::new().handle_signals(false)).unwrap();
         let maps = manager.factory().informer_of(ConfigMap::resource());
-        let setup = move |widgets, _| start(widgets, &maps, "bad", Rollout::new("bad"));
+        let setup = move |widgets, _| start(widgets, &maps, "bad", Rollout::new("bad").max_parents(1));
         manager.sharded(Sharding::new("lock", 2), || InformerSpec::of(Widget::resource()), setup).unwrap();
         let handle = manager.handle();
         let run = background!(wait!(manager.run()));
@@ -283,7 +275,9 @@ fn may_roll_out_fails_clearly_if_the_state_could_not_be_kept() {
             [named("a"), named("b").rollout(Rollout::new("two words")), named("c").rollout(Rollout::new("v1"))]
         {
             controller
-                .start(|key, cx| reconcile!(panic!("passed: {}", wait!(cx.may_roll_out(&cx.get(&key).unwrap()))?)));
+                .reconcile(|widget, cx| reconcile!(panic!("passed: {}", wait!(cx.may_roll_out(&widget))?)))
+                .without_status()
+                .start();
         }
         cluster.factory.start();
         let causes =

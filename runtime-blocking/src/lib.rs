@@ -15,14 +15,14 @@
 //! | write objects | [`Client::api`] |
 //! | read your own writes | [`Controller::read_own_writes`]; outside a controller, [`Informer::wait_for`] |
 //! | watch a namespace or selection | [`InformerSpec`] with [`Factory::informer_with`] |
-//! | work without a factory | [`RunningInformer`], [`Indexer`] |
+//! | work without a factory | [`RunningInformer`], [`Indexer`](caching::Indexer) |
 //! | list and watch another source | [`Factory::informer_from`] |
 //! | fill a cache yourself, or test without a server | [`Factory::fed`], [`Factory::offline`] |
 //! | cache only some fields, in far less memory | [`projection!`] |
 //! | start from an earlier run's state | [`Informer::save`] or [`Informer::drain_and_save`], then [`InformerSpec::read_saved`] and [`preloaded`](InformerSpec::preloaded) |
-//! | find out why a cache is stale | [`degraded_since`](InformerHandle::degraded_since), [`last_failure`](InformerHandle::last_failure), [`held_up_by`](InformerHandle::held_up_by), [`Observed::HeldUp`] |
-//! | receive a recreated object as one change | [`HandlerOptions::with_recreated`] |
-//! | see failures | a `tracing` subscriber, or [`FactoryOptions::observed`] with [`Observed::is_failure`] |
+//! | find out why a cache is stale | [`degraded_since`](InformerHandle::degraded_since), [`last_failure`](InformerHandle::last_failure), [`held_up_by`](InformerHandle::held_up_by), [`Observed::HeldUp`](monitoring::Observed::HeldUp) |
+//! | receive a recreated object as one change | [`HandlerOptions::with_recreated`](handlers::HandlerOptions::with_recreated) |
+//! | see failures | a `tracing` subscriber, or [`FactoryOptions::observed`] with [`Observed::is_failure`](monitoring::Observed::is_failure) |
 //!
 //! Informers retry failures and report them through `tracing`. Nothing is printed unless you install a subscriber.
 //!
@@ -37,8 +37,8 @@
 //! | detect a reconcile that hangs | [`Controller::reconcile_deadline`] |
 //! | test a reconciler | `informer-testkit`; see [Testing](manual::testing) |
 //!
-//! `informer_core` and `informer_runtime` are re-exported as [`core`] and [`runtime`](mod@runtime), so this is the only dependency
-//! you need.
+//! `informer_core` is re-exported as [`core`], so this is the only dependency you need. Controllers, the manager, leader
+//! election and shards need the feature `operator`.
 //!
 //! # Receiving changes
 //!
@@ -81,7 +81,7 @@
 //! ```
 //!
 //! By default, a handler that falls behind has its pending events coalesced per key. It may miss intermediate states but
-//! receives the latest. See [`Overflow`].
+//! receives the latest. See [`Overflow`](handlers::Overflow).
 //!
 //! # Threads
 //!

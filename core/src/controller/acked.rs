@@ -122,7 +122,7 @@ impl<T> fmt::Debug for InFlight<T> {
     }
 }
 
-/// Decides when each key is delivered and what its item contains; see the [module](self).
+/// Decides when each key is delivered and what its item contains.
 pub struct Acknowledged<T> {
     controller: Controller,
     /// An object stays here until its deletion is settled.

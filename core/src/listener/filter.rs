@@ -50,7 +50,7 @@ use core::fmt;
 
 type Keep<T> = dyn FnMut(&Obj<T>) -> bool + Send + Sync;
 
-/// Passes a handler only the objects that satisfy a predicate; see the [module](self).
+/// Passes a handler only the objects that satisfy a predicate.
 #[doc(alias = "FilteringResourceEventHandler")]
 pub struct Filter<T> {
     keep: Box<Keep<T>>,

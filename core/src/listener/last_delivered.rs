@@ -21,7 +21,7 @@ use foldhash::fast::FixedState;
 use hashbrown::HashTable;
 use hashbrown::hash_table::Entry;
 
-/// One object per key; see the [module](self).
+/// One object per key.
 pub struct LastDelivered<T> {
     table: HashTable<Obj<T>>,
     hasher: FixedState,

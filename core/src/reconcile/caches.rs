@@ -44,7 +44,7 @@ pub trait Caches: Sync {
     fn parent_lists(&self) -> u64;
     /// True if the parents are of an optional kind that is not installed.
     fn are_parents_absent(&self) -> bool;
-    /// The claims beside the kind with this index, if the rules [watch them](Rules::watches_claims_of).
+    /// The claims beside the kind with this index, if it has any.
     fn claims(&self, _kind: usize) -> Option<&dyn ClaimCache> {
         None
     }

@@ -236,7 +236,8 @@ fn alert_rules_use_only_exported_metrics_and_labels() {
     let widgets = Controller::new(manager.factory().informer_of::<DynamicObject>(Widget::resource()));
     _ = widgets.field_manager("test").reconcile(|_, _| Ok(End::waiting("NoSecret", "it waits"))).start();
     let start = |maps, _| {
-        _ = Controller::new(maps).field_manager("test").rollout(Rollout::new("v1")).start(|_, _| Ok(Outcome::done()))
+        let controller = Controller::new(maps).field_manager("test").rollout(Rollout::new("v1"));
+        _ = controller.reconcile(|_, _| Ok(End::complete())).start();
     };
     manager.sharded(Sharding::new("maps", 1), fast_retries, start).unwrap();
     let handle = manager.handle();

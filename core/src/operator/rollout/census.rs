@@ -2,9 +2,8 @@
 
 use super::candidate::Candidate;
 use super::settings::RolloutRules;
-use super::slots::Slot;
 use super::state::{RolloutPhase, RolloutState};
-use super::trial::{Blame, Duty, Pods};
+use super::trial::{Blame, Duty, Pods, Slot};
 use crate::object::{Key, Version};
 use crate::time::Duration;
 use alloc::collections::BTreeSet;

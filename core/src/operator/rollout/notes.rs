@@ -52,8 +52,7 @@
 //! - `fields:KIND/NAME:COUNT`: The controller has owned this many fields of a child that waits. At most 16 children are
 //!   counted.
 
-use super::slots::Slot;
-use super::trial::{Blame, Duty, Evidence, History, Pods, Setback, Trial};
+use super::trial::{Blame, Duty, Evidence, History, Pods, Setback, Slot, Trial};
 use crate::object::{Key, Resource};
 use alloc::collections::BTreeMap;
 use alloc::format;

@@ -9,8 +9,6 @@
 //!
 //! Each method in the diagram says what the trial keeps at that step. The default trial says nothing about a revision.
 
-use super::slots::Slot;
-
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Trial {
     pub(super) blame: Blame,
@@ -22,6 +20,15 @@ pub(super) struct Trial {
     pub(super) setback: Setback,
     /// The Unix time of the last restart that was seen after its relapse.
     pub(super) crashed_at: Option<u64>,
+}
+
+/// The kind of slot that a parent has.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum Slot {
+    #[default]
+    Regular,
+    /// The one slot beyond the limit, in which a healthy parent shows whether the revision works.
+    Spare,
 }
 
 /// The cause to assume if a parent is not ready after its admission.

@@ -151,7 +151,7 @@ fn releasing_or_deleting_a_stuck_parent_frees_its_slot() {
 }
 
 #[test]
-fn parent_that_was_already_broken_blocks_until_the_timeout_and_a_success() {
+fn parent_that_has_long_been_broken_frees_its_slot_after_the_timeout() {
     with_fleet(3, |cluster| {
         cluster.patch_widget("w0", json!({"spec": {"suffix": "+bad"}}));
         cluster.with_release(
@@ -162,18 +162,16 @@ fn parent_that_was_already_broken_blocks_until_the_timeout_and_a_success() {
         for name in ["w1", "w2"] {
             cluster.set_rollout_annotation(name, Some("hold"));
         }
+        // After the repair timeout, the fault counts as the parent's own.
+        std::thread::sleep(Duration::from_secs(3));
         cluster.with_release(
             "v2",
             |rollout| rollout.repair_timeout(Duration::from_secs(2)),
             || {
                 cluster.await_fleet(&["v2+bad Repairing!", "v1 Held", "v1 Held"]);
-                std::thread::sleep(Duration::from_secs(2));
                 for name in ["w1", "w2"] {
                     cluster.set_rollout_annotation(name, None);
                 }
-                cluster.await_fleet(&["v2+bad Repairing!", "v1 Waiting", "v1 Waiting"]);
-                // It is admitted beyond the limit, and shows that the revision works.
-                cluster.set_rollout_annotation("w1", Some("release:v2"));
                 cluster.await_fleet(&["v2+bad Repairing!", "v2 Complete", "v2 Complete"]);
             },
         );

@@ -11,6 +11,7 @@
 
 use super::reservations::Reservations;
 use super::{Census, Key, Role, RolloutPhase};
+use crate::operator::rollout::trial::Slot;
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
@@ -38,14 +39,6 @@ pub(super) struct Waiter {
     pub(super) rank: Rank,
     pub(super) key: Key,
     pub(super) may_take_spare: bool,
-}
-
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(in crate::operator::rollout) enum Slot {
-    #[default]
-    Regular,
-    /// The one slot beyond the limit, in which a healthy parent shows whether the revision works.
-    Spare,
 }
 
 pub(super) struct Capacity<'a> {

@@ -3,7 +3,8 @@
 mod capacity;
 mod reservations;
 
-pub(super) use capacity::{Rank, Slot};
+use super::trial::Slot;
+pub(super) use capacity::Rank;
 
 use super::census::{Census, ParentCache, Role};
 use super::{Candidate, RolloutPhase, RolloutRules, RolloutState};

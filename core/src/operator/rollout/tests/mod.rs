@@ -13,7 +13,7 @@ mod stuck_pod;
 mod withheld;
 
 use super::notes::{NotedChild, Notes, RefusedWrite};
-use super::slots::Slot;
+use super::trial::Slot;
 use super::trial::{Blame, Duty, Evidence, History, Pods, Setback, Trial};
 use super::*;
 use crate::object::{Key, Resource, Version};

@@ -4,7 +4,7 @@ use crate::tiny::{TinyObject, key, object};
 use informer_peers::cache::{Tiny, mean_ns};
 use informer_peers::side::Figures;
 use informer_tokio::core::store::{IndexDef, Store};
-use informer_runtime::base::sync::RwLock;
+use std::sync::RwLock;
 use informer_tokio::{Factory, Key, Object};
 use informer_tokio::objects::Version;
 use informer_tokio::sources::FedSpec;
@@ -60,7 +60,7 @@ fn updates(objects: usize, indexes: usize) -> f64 {
     let mut update = |turn: usize| {
         let place = turn % objects;
         let next = waiting[place].take().expect("it was put back");
-        waiting[place] = store.write().upsert(next);
+        waiting[place] = store.write().expect("no thread panics").upsert(next);
     };
     let round = 2 * objects;
     mean_ns(round, &mut update);

@@ -10,13 +10,14 @@
 //! ```
 //!
 //! The PersistentVolumeClaims are read before the rollout is asked, so that a write which they withhold takes no slot.
+//! If the step creates a StatefulSet whose count is left to others, `CountingClaims` may raise that count first.
 
 use super::apply_errors::RequestErrors;
 use super::caches::{Cached, Caches, ChildCache, ChildContent, ChildRef, ChildState, FleetCache};
 use super::child_call::{NAME_POLL_INTERVAL, register_child, watch};
 use super::claims::GuardClaims;
 use super::failure::Failure;
-use super::io::{ChildEffect, Limitation, Notice};
+use super::io::{ChildEffect, Limitation, Notice, Request, into_items};
 use super::machine::{Machine, Procedure, StepResult};
 use super::passwords::annotate_generated_secret;
 use super::rollout::AskRollout;
@@ -29,8 +30,10 @@ use crate::operator::children::{PatchFormat, Purpose, Refusal, Setting};
 use crate::operator::plan::ObjectName;
 use crate::operator::rollout::{ChildWrite, RolloutEvent, child_id};
 use crate::operator::view::metadata;
+use crate::operator::volumes::{CLAIMS, cover_claims};
 use alloc::boxed::Box;
 use alloc::format;
+use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::mem;
@@ -54,6 +57,8 @@ pub struct ApplyChild<'a> {
 enum State {
     /// [`Apply`] has yet to choose its first step.
     Starting,
+    /// The PersistentVolumeClaims of the namespace are listed, before this body creates a StatefulSet.
+    CountingClaims(Value),
     /// The PersistentVolumeClaims of a StatefulSet are read before this step.
     ReadingClaims(Box<GuardClaims>, Option<Box<ApplyStep>>),
     AskingRollout(Box<PendingWrite>),
@@ -137,12 +142,16 @@ impl<'a> ApplyChild<'a> {
         self.begin_step(machine, step)
     }
 
-    /// Completes the body of a `step` that generates a Secret, and begins the checks.
+    /// Completes the body of a `step` that generates a Secret or creates a StatefulSet, and begins the checks.
     fn begin_step(&mut self, machine: &mut Machine<'_>, mut step: ApplyStep) -> Result<State, Failure> {
         if let ApplyStep::Send(ApplyRequest::Patch { purpose: Purpose::Write | Purpose::Repair, body, .. }) = &mut step
         {
             if let Some(parent_created) = self.apply.generates_secret_for() {
                 annotate_generated_secret(machine, parent_created, self.apply.is_renewal, body);
+            }
+            if self.apply.stored().is_null() && self.apply.desired().may_start_below_its_claims() {
+                let list = Request::by_fields(CLAIMS, self.id.key.namespace(), String::new(), false);
+                return Ok(machine.send(list, State::CountingClaims(body.take())));
             }
         }
         self.check_claims(machine, step)
@@ -352,6 +361,14 @@ impl Procedure for ApplyChild<'_> {
                 State::Starting => {
                     let step = self.first_step(machine)?;
                     self.begin_step(machine, step)?
+                }
+                State::CountingClaims(body) => {
+                    let listed = ready!(machine.object());
+                    let mut body = body.take();
+                    let claims = listed.map_err(|failure| self.withhold(machine, failure))?;
+                    cover_claims(&mut body, &into_items(claims));
+                    let creation = ApplyRequest::Patch { format: PatchFormat::Apply, purpose: Purpose::Write, body };
+                    self.check_claims(machine, ApplyStep::Send(creation))?
                 }
                 State::ReadingClaims(claims, step) => {
                     if let Err(failure) = ready!(claims.advance(machine)) {

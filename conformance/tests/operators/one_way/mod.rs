@@ -1,5 +1,6 @@
 //! An `Operator` of databases, on the simulator and on the live cluster.
 
+mod autoscaled;
 pub(crate) mod claims;
 mod copies;
 mod endings;

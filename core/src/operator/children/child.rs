@@ -306,8 +306,8 @@ impl Child {
     /// item is also used when that item is created.
     ///
     /// If someone deletes the child, it is created again with the released values, and the replica count, that the operator's
-    /// informer last saw. If it was down at the time, it has seen none. So **state `replicas`, and release it, if a count of 1
-    /// could cost data**, as with the retention policy `whenScaled: Delete`.
+    /// informer last saw. If it was down at the time, it has seen none. A StatefulSet with the retention policy
+    /// `whenScaled: Delete` still gets a replica for each of its claims that exists and is not being deleted.
     ///
     /// See the example on [`Child`].
     #[doc(alias = "ignoreDifferences", alias = "ignore_changes")]

@@ -174,6 +174,14 @@ impl Desired {
         self.recreation() == Some(Dependents::Delete) && WorkloadView(self.initial()).claims_when_deleted() == "Delete"
     }
 
+    /// True for a StatefulSet that deletes claims when it is scaled down, and whose count is left to other clients.
+    pub(crate) fn may_start_below_its_claims(&self) -> bool {
+        let set = WorkloadView(self.initial());
+        let deletes_claims = set.claims_when_scaled() == "Delete" && set.claim_templates().next().is_some();
+        let leaves_count = self.is_create_only() || self.released.iter().any(|it| it.contains(&["spec", "replicas"]));
+        self.is_built_in() && deletes_claims && leaves_count
+    }
+
     /// How to delete the child for a change of an immutable field; `None` if it may not be deleted.
     pub(super) fn recreation(&self) -> Option<Dependents> {
         match self.policy.updates {

@@ -6,6 +6,7 @@
 mod claim;
 mod generated;
 mod record;
+mod scale;
 #[cfg(test)]
 mod tests;
 
@@ -13,3 +14,4 @@ pub use claim::{CLAIMS, Claim, is_stateful_set};
 pub(crate) use claim::{ClaimUse, SET_FIELDS, STATEFUL_SETS, claims_of, owns_volumes, rescue};
 pub(crate) use generated::{GENERATED, Generated, NewSecret, SECRET_FIELDS};
 pub(crate) use record::{ACCEPTED, RECORD_FIELDS, VolumeRecord};
+pub(crate) use scale::cover_claims;

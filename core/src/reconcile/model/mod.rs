@@ -34,6 +34,7 @@ mod rollouts;
 mod safety;
 mod script;
 mod scripted_pruning;
+mod scripted_scaling;
 mod scripted_sharing;
 mod scripted_status;
 mod server;

@@ -11,8 +11,16 @@ use serde_json::{Map, Value};
 #[derive(Clone, Default)]
 pub(crate) struct CreatedChildren {
     parent_uid: String,
-    /// The text of each child's note, by its name.
-    notes: BTreeMap<String, String>,
+    /// By the name of each child's note.
+    notes: BTreeMap<String, Created>,
+}
+
+#[derive(Clone)]
+struct Created {
+    /// The text of the note.
+    text: String,
+    /// This process has sent a delete for the child, so its absence is no loss.
+    is_pruned: bool,
 }
 
 impl CreatedChildren {
@@ -22,7 +30,9 @@ impl CreatedChildren {
             self.notes.clear();
         }
         for (name, text) in parent.notes.creations() {
-            self.insert(parent, name.into(), text.into());
+            if !self.notes.contains_key(name) {
+                self.insert(parent, name.into(), text.into());
+            }
         }
         self.notes.keys().any(|name| !parent.notes.has(name))
     }
@@ -32,14 +42,27 @@ impl CreatedChildren {
         if self.parent_uid != parent.reference.uid {
             *self = CreatedChildren { parent_uid: parent.reference.uid.clone(), notes: BTreeMap::new() };
         }
-        self.notes.insert(name, text);
+        self.notes.insert(name, Created { text, is_pruned: false });
+    }
+
+    /// Records that pruning has sent a delete for this child.
+    pub(crate) fn pruned(&mut self, parent: &Parent, resource: &Resource, child: &Key) {
+        if let Some(created) = self.notes.get_mut(&Note::name(parent, resource, child)) {
+            created.is_pruned = true;
+        }
+    }
+
+    /// True if the note of this name is about a child that has existed, and that pruning has not deleted.
+    pub(crate) fn is_unpruned(&self, name: &str) -> bool {
+        self.notes.get(name).is_some_and(|created| !created.is_pruned)
     }
 
     /// The merge patch that writes the notes which `stored`, the parent on the server, lacks.
     pub(crate) fn restoration(&self, parent: &Parent, stored: &Value) -> Option<Value> {
         let present = Notes::of_json(stored, &parent.manager);
         let missing = self.notes.iter().filter(|(name, _)| !present.has(name));
-        let annotations: Map<_, _> = missing.map(|(name, text)| (name.clone(), text.as_str().into())).collect();
+        let annotations: Map<_, _> =
+            missing.map(|(name, created)| (name.clone(), created.text.as_str().into())).collect();
         (!annotations.is_empty()).then(|| annotations_patch(parent, annotations.into()))
     }
 
@@ -49,7 +72,7 @@ impl CreatedChildren {
 
     /// The names of the Secrets.
     pub(crate) fn secrets(&self) -> impl Iterator<Item = &str> {
-        self.notes.values().filter_map(|text| noted_child(text)?.strip_prefix("Secret/"))
+        self.notes.values().filter_map(|created| noted_child(&created.text)?.strip_prefix("Secret/"))
     }
 
     /// Forgets the children that are no longer wanted, so that they may be created again later.

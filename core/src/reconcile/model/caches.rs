@@ -82,7 +82,7 @@ struct Contents {
 
 impl Informers {
     pub(super) fn new(setup: Setup, release: Release) -> Self {
-        let policy = Policy {
+        let mut policy = Policy {
             ready_type: Some("Ready".into()),
             owns_condition: setup.owns_condition,
             finalizer: setup.has_finalizer.then(|| FINALIZER.into()),
@@ -93,6 +93,7 @@ impl Informers {
             cleanup_deadline: setup.cleanup_deadline,
             ..Policy::default()
         };
+        policy.prunable.extend(setup.may_prune_secrets.then(|| Kind::Secret.resource()));
         let mut rollout = Rollout::new(release.revision);
         if let Some(count) = setup.max_parents {
             rollout = rollout.max_parents(count);

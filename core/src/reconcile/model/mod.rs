@@ -37,6 +37,7 @@ mod scripted_pruning;
 mod scripted_scaling;
 mod scripted_sharing;
 mod scripted_status;
+mod scripted_teardown;
 mod server;
 mod stuck_pods;
 mod tenants;

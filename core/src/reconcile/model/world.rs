@@ -54,6 +54,7 @@ pub(super) struct Setup {
     /// The controller declares the kind `Database`.
     pub(super) has_databases: bool,
     pub(super) may_prune_databases: bool,
+    pub(super) may_prune_secrets: bool,
     /// The operator may list all claims and StatefulSets of a namespace.
     pub(super) lists_volumes: bool,
     pub(super) prunes_other_namespaces: bool,
@@ -88,6 +89,7 @@ impl Default for Setup {
             replaces_stuck_pods: false,
             has_databases: false,
             may_prune_databases: false,
+            may_prune_secrets: false,
             lists_volumes: true,
             prunes_other_namespaces: false,
             cleanup_deadline: None,

@@ -163,6 +163,7 @@ impl Prune {
                 (PruneAction::Delete(prunable), Some(parent)) => {
                     let deletion = Deletion::new(stored.object(), Proof::Unwanted(*prunable), parent);
                     let reason = deletion.reason.clone();
+                    machine.memory.created.pruned(machine.parent, machine.caches.resource(id), &id.key);
                     return Ok(machine.send_for_child(id, ApplyRequest::Delete(deletion), State::Deleting { reason }));
                 }
                 (PruneAction::RemoveFields, Some(_)) => {

@@ -18,7 +18,9 @@ pub(super) fn unwanted_notes(machine: &Machine<'_>) -> BTreeSet<String> {
     }
     let wanted = machine.run.children.wanted().map(|id| Note::name(parent, caches.resource(id), &id.key)).collect();
     let names = parent.notes.prunable().chain(remembered).chain(parent.notes.surplus(&wanted));
-    names.filter(|name| !wanted.contains(*name)).map(String::from).collect()
+    // A deselected parent wants nothing, but it may return. It must then still know of data that was lost, or that stays.
+    let outlasts_teardown = |name: &str| machine.run.is_deselected() && machine.memory.created.is_unpruned(name);
+    names.filter(|name| !wanted.contains(*name) && !outlasts_teardown(name)).map(String::from).collect()
 }
 
 /// False if a wanted child could not be applied, or an unwanted one could not be pruned. A reconciler that has

@@ -53,7 +53,8 @@ macro_rules! __reconciler {
                 /// different field managers and finalizers. `is_member` must be quick, and depend only on the parent.
                 ///
                 /// The cleanup does not wait for a rollout. The former member keeps its last status, but the condition
-                /// `RolledOut` in that status no longer holds a slot.
+                /// `RolledOut` in that status no longer holds a slot. It also keeps the record of each claim or generated
+                /// Secret that the library has not deleted. If one is missing when the parent returns, it counts as lost.
                 ///
                 /// If a parent does not decode, `is_member` sees it with empty values in place of those that do not fit. That
                 /// decides only whether the error is shown on it. If an enum does not fit, and the parent has neither your status nor

@@ -98,7 +98,7 @@ impl<'a> Publish<'a> {
                 format!("{cause}; and its status cannot be written: {failure}")
             }
             Verdict::Done | Verdict::RequeueAfter(_) => format!("cannot write the status: {failure}"),
-            Verdict::Panicked(_) | Verdict::CutShort(_) | Verdict::Unanswered => return State::Done,
+            Verdict::Panicked(_) | Verdict::CutShort(_) | Verdict::Unanswered => return self.warn_next(machine),
         });
         self.failure = Some(failure_cause(&self.verdict));
         if !failure.is(ErrorClass::Rejected) {
@@ -144,15 +144,14 @@ impl Procedure for Publish<'_> {
                         let names = machine.run.reported.unsaved_names();
                         self.save_field(machine, names.into_iter())
                     }
-                    // This Event replaces all others. Nothing else would show that the stored `Ready` is outdated.
+                    // Nothing else would show that the stored `Ready` is outdated. This Event includes the failure.
                     Err(_) => {
-                        self.events.clear();
                         self.failure = None;
                         machine.warn("StatusNotWritten", failure_cause(&self.verdict), State::Warning)
                     }
                 },
                 State::SavingField(write, names) => match ready!(write.advance(machine)) {
-                    Err(failure) if !failure.is(ErrorClass::Rejected) => State::Done,
+                    Err(failure) if !failure.is(ErrorClass::Rejected) => self.warn_next(machine),
                     // A rejected field stays unsaved, and does not stop the others.
                     Ok(_) | Err(_) => {
                         let names = mem::take(names);

@@ -38,6 +38,7 @@ mod scripted_scaling;
 mod scripted_sharing;
 mod scripted_status;
 mod scripted_teardown;
+mod scripted_unsaved;
 mod server;
 mod stuck_pods;
 mod tenants;

@@ -209,8 +209,8 @@ impl<'a> Begin<'a> {
                 return Ok(None);
             }
         };
-        // The function sees the fields that the server keeps dropping or refusing, so that it does not repeat what they
-        // record.
+        // The function sees the fields that the server keeps dropping, so that it does not repeat what they record. A
+        // cleanup also sees those that it refuses.
         if let Some(newer) = self.newer.as_mut().filter(|_| machine.run.reported.has_unsaved_fields()) {
             let mut parent = newer.to_json()?;
             machine.run.reported.restore_unsaved(&mut parent["status"]);

@@ -14,6 +14,9 @@ use alloc::boxed::Box;
 use core::task::{Poll, ready};
 use serde_json::Value;
 
+/// The end of the run tries the write again, and adds the server's response to this.
+const REJECTED: &str = "cannot write the status of an earlier reconcile, so the reconciler waits; an edit of the spec discards that status";
+
 impl Machine<'_> {
     /// Keeps the fields that were reported but not written, for the next run. Call it however this one has ended.
     pub fn keep_unsaved_report(mut self) {
@@ -25,12 +28,13 @@ impl Machine<'_> {
         let mut fields = Value::Null;
         report.restore_unsaved(&mut fields);
         self.notify(Notice::Unsaved(fields));
+        let was_leaving = self.is_parent_leaving();
         self.memory.status.keep_unsaved(UnsavedReport {
             report,
             history: self.run.save_history,
             parent_uid: self.parent.reference.uid.clone(),
             generation: self.parent.generation,
-            was_terminating: self.parent.is_terminating,
+            was_leaving,
         });
     }
 }
@@ -44,7 +48,7 @@ pub(super) struct SaveEarlierReport<'a> {
 /// Where the fields are when the user's function is called.
 pub(super) enum Saved {
     OnServer,
-    /// The function still sees them in its parent.
+    /// The cleanup still sees them in its parent.
     InMemory,
     /// The reconciler is called without them.
     Nowhere,
@@ -59,8 +63,8 @@ impl<'a> SaveEarlierReport<'a> {
         if !unsaved.report.has_unsaved_fields() {
             return Ok(None);
         }
-        let is_newly_deleted = parent.is_terminating && !unsaved.was_terminating;
-        unsaved.history.predates_edit |= is_newly_deleted || unsaved.generation != parent.generation;
+        let has_begun_to_leave = machine.is_parent_leaving() && !unsaved.was_leaving;
+        unsaved.history.predates_edit |= has_begun_to_leave || unsaved.generation != parent.generation;
         machine.run.save_history.predates_edit = unsaved.history.predates_edit;
         machine.run.resume_report(unsaved.report.clone());
         Ok(Some(SaveEarlierReport { write: WriteReport::new(cached, unsaved.report.clone(), None), unsaved }))
@@ -70,34 +74,34 @@ impl<'a> SaveEarlierReport<'a> {
     ///
     /// | The case | [`Saved`] |
     /// |---|---|
-    /// | the parent is being deleted, the controller has a finalizer, and the fields predate an edit | `InMemory` |
+    /// | the parent is leaving, and the fields predate an edit | `InMemory` |
     /// | the failure is not a rejection | none: the run fails |
-    /// | the fields are invalid, the spec was edited since the last run, and the parent stays | `Nowhere` |
-    /// | the fields are invalid | `InMemory` |
-    /// | the fields predate an edit, and the failure is not a missing permission | `InMemory` |
+    /// | the parent is leaving, and the fields are invalid | `InMemory` |
+    /// | the parent is leaving, or the failure is a missing permission | none: the run fails |
+    /// | the fields predate an edit | `Nowhere` |
     /// | any other | none: the run fails |
     ///
-    /// [`SaveHistory`](super::unsaved_report::SaveHistory) defines *invalid* and *predate an edit*.
+    /// So a reconciler never goes on from a rejected field. [`SaveHistory`](super::unsaved_report::SaveHistory) defines
+    /// *invalid* and *predate an edit*.
     fn after_failure(&self, machine: &Machine<'_>, failure: Failure) -> Result<Saved, Failure> {
-        let parent = machine.parent;
         let history = self.unsaved.history;
-        let has_cleanup = parent.is_terminating && machine.rules.policy.finalizers().next().is_some();
-        if has_cleanup && history.predates_edit {
-            // The deletion must not wait for the reconciler's fields. If only the cleanup's own fields are unsaved,
-            // they are written first, because it may rely on them, as on the name of a last backup.
-            return Ok(Saved::InMemory);
+        let is_rejected = failure.is(ErrorClass::Rejected);
+        if machine.is_parent_leaving() {
+            // A cleanup must not wait for the reconciler's fields. It does wait for its own unless they can never be
+            // stored, because it may rely on them, as on the name of a last backup.
+            let may_go_on = history.predates_edit || (is_rejected && history.is_invalid);
+            return if may_go_on { Ok(Saved::InMemory) } else { Err(failure) };
         }
-        if !failure.is(ErrorClass::Rejected) {
-            return Err(failure);
+        // If the CRD requires a field, a status without the fields is rejected too, so they may be invalid without that
+        // being known. But no edit cures a missing permission.
+        let may_be_invalid = is_rejected && (history.is_invalid || !failure.is_forbidden());
+        if !may_be_invalid {
+            Err(failure)
+        } else if history.predates_edit {
+            Ok(Saved::Nowhere)
+        } else {
+            Err(Failure::Refused(REJECTED.into()))
         }
-        if history.is_invalid {
-            // After an edit, the reconciler may report other values.
-            let is_edited = self.unsaved.generation != parent.generation && !parent.is_terminating;
-            return Ok(if is_edited { Saved::Nowhere } else { Saved::InMemory });
-        }
-        // If the CRD requires a field, a status without the fields is rejected too, so they may still be invalid. Only
-        // the reconciler can replace them, after an edit. But no edit cures a missing permission.
-        if history.predates_edit && !failure.is_forbidden() { Ok(Saved::InMemory) } else { Err(failure) }
     }
 }
 

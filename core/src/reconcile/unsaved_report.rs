@@ -10,7 +10,7 @@ pub(super) struct UnsavedReport {
     pub(super) history: SaveHistory,
     pub(super) parent_uid: String,
     pub(super) generation: Option<i64>,
-    pub(super) was_terminating: bool,
+    pub(super) was_leaving: bool,
 }
 
 impl UnsavedReport {
@@ -24,7 +24,7 @@ impl UnsavedReport {
 pub(super) struct SaveHistory {
     /// The server has rejected the fields, and accepted a status without them.
     pub(super) is_invalid: bool,
-    /// The parent's spec was edited, or its deletion has begun, since the first run that could not write its fields.
+    /// The parent's spec was edited, or it has begun to leave, since the first run that could not write its fields.
     pub(super) predates_edit: bool,
 }
 

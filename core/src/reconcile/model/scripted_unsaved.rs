@@ -1,9 +1,10 @@
 //! Scripted histories in which the server refuses the parent's status.
 
-use super::app::HOME;
+use super::app::{HOME, Spec};
+use super::incidents::Incident::{Delete, Edit, ToggleMembership};
 use super::script::{ALWAYS, Call, forbidden, scripted, status};
 use super::server::{Id, Kind};
-use super::world::World;
+use super::world::{Setup, World};
 use crate::operator::children::Child;
 use serde_json::{Value, json};
 use std::prelude::rust_2024::*;
@@ -26,5 +27,57 @@ fn deleted_claim_gets_its_event_while_status_writes_are_refused() {
         world.run_again();
         assert_eq!(world.count_events("ClaimDeleted", "data-db-0"), 1);
         assert_eq!(world.count_events("StatusNotWritten", "") > 0, is_rejection);
+    }
+}
+
+fn invalid() -> Value {
+    status(422, "App \"app0000\" is invalid", json!({"reason": "FieldValueInvalid", "field": "status.phase"}))
+}
+
+/// A new parent whose reconciler adds one to the stored `phase`. The server refuses the writes that contain `pattern`.
+fn refusing(pattern: &str, refusal: Value) -> World {
+    let mut world = World::starting(0, Setup { spec: Spec { phases: 5, ..Spec::default() }, ..scripted() });
+    world.reject(pattern, ALWAYS, refusal);
+    world.run_again();
+    world
+}
+
+#[test]
+fn reconciler_does_not_go_on_from_a_rejected_field() {
+    for (pattern, refusal) in [(r#""phase":1"#, invalid()), (STATUS, invalid()), (STATUS, forbidden())] {
+        let mut world = refusing(pattern, refusal);
+        world.run_again();
+        world.happen(Edit, 0);
+        world.run_again();
+        assert_eq!(world.count_requests(r#""phase":2"#), 0, "{pattern}");
+
+        world.end_rejections();
+        world.run_again();
+        assert!(world.is_ready(0) && world.count_requests(r#""phase":2"#) > 0);
+    }
+}
+
+#[test]
+fn edit_discards_a_rejected_field_as_ready_advises() {
+    let mut world = refusing(r#""phase":1"#, invalid());
+    world.run_again();
+    world.assert_ready_says("ReconcileFailed", "an edit of the spec discards");
+    world.assert_ready_says("ReconcileFailed", "is invalid");
+
+    world.tamper(&world.setup.app(0).parent(), json!({"spec": {"phases": 0}}));
+    world.run_again();
+    assert!(world.is_ready(0) && world.parent(0)["status"]["phase"].is_null());
+}
+
+#[test]
+fn rejected_field_does_not_hold_a_cleanup() {
+    for (pattern, refusal) in [(r#""phase":1"#, invalid()), (STATUS, forbidden())] {
+        for incident in [Delete, ToggleMembership] {
+            let mut world = refusing(pattern, refusal.clone());
+            assert!(world.parent(0)["metadata"]["finalizers"].is_array());
+            world.happen(incident, 0);
+            world.run_for(30);
+            assert!(world.parent(0)["metadata"]["finalizers"].is_null(), "{pattern} {incident:?}");
+        }
     }
 }

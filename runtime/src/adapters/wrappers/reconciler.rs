@@ -138,18 +138,17 @@ macro_rules! __reconciler {
             /// This applies to the parents' informer, and not to other informers or to calls of the client.
             ///
             /// If the status write fails, the reported fields are logged, kept in memory, and written before the reconciler runs
-            /// again. If the server refuses a value, the others are stored, `Ready` says so, and the reconcile is not retried;
-            /// later reconciles still see that value until the spec is edited. If it refuses every write, the parent gets the
-            /// warning Event `StatusNotWritten`.
+            /// again. If the server refuses a value, the others are stored, and `Ready` says so. The reconciler is then not called
+            /// until the server accepts that value, or an edit of the spec discards it. If the server refuses every write, the
+            /// parent gets the warning Event `StatusNotWritten`.
             ///
             /// [`Context::report`] describes the requests, and what happens with two writers of one field
             /// or a new API version of the parent.
             ///
             /// # Limits of the status
             ///
-            /// In two cases, the reconciler sees a reported value that is only in memory: the parent was deleted since,
-            /// or the server rejects the status as invalid and the spec was edited since. That one edit also covers
-            /// what is reported after it, until a write succeeds.
+            /// A cleanup can see a reported value that is only in memory, so that it can delete what the value names. A reconciler
+            /// sees such a value only if the server drops the field, because the CRD lacks it.
             ///
             /// Two parents that read each other run each other without end if each reports the current time, or an
             /// error with a request id. That loop is not slowed down. It gets a warning if both parents are in the same

@@ -35,6 +35,9 @@ pub struct Begin<'a> {
     cached: &'a dyn Cached,
     /// The parent, once it was read or written.
     newer: Option<Obj<DynamicObject>>,
+    /// Why the earlier report of a leaving parent is not saved. It fails the run once the task is chosen, so that the
+    /// deadline of a cleanup applies.
+    unsaved: Option<Failure>,
     state: State<'a>,
 }
 
@@ -86,7 +89,7 @@ impl<'a> Begin<'a> {
             // A failed run has no rank. In the backlog, its retry could come after the first slot is given out.
             machine.notify(Notice::UrgentRetry);
         }
-        let mut begin = Begin { cached, newer: None, state: State::Done };
+        let mut begin = Begin { cached, newer: None, unsaved: None, state: State::Done };
         begin.state = match SaveEarlierReport::start(machine, cached)? {
             Some(save) => State::SavingReport(save),
             None => begin.read_past_old_schema(machine)?,
@@ -96,7 +99,7 @@ impl<'a> Begin<'a> {
 
     /// Begins the reconcile of a parent that does not fit its type. No function can be called, but it gets a status.
     pub fn undecodable(machine: &mut Machine<'_>, stored: &'a dyn Cached) -> Self {
-        let mut begin = Begin { cached: stored, newer: None, state: State::Done };
+        let mut begin = Begin { cached: stored, newer: None, unsaved: None, state: State::Done };
         begin.state = if machine.parent.is_terminating { begin.choose_task(machine) } else { rewrite_notes(machine) };
         begin
     }
@@ -198,6 +201,9 @@ impl<'a> Begin<'a> {
 
     /// Chooses the user's function for the task, and its argument.
     fn finish(&mut self, machine: &mut Machine<'_>) -> Result<Option<Begun>, Failure> {
+        if let Some(failure) = self.unsaved.take() {
+            return Err(failure);
+        }
         let function = match machine.run.task() {
             Task::Reconcile => {
                 machine.memory.reconciling(machine.parent, machine.rules.policy.finalizer.is_some());
@@ -227,9 +233,14 @@ impl Procedure for Begin<'_> {
         let parent = machine.parent;
         loop {
             self.state = match &mut self.state {
-                State::SavingReport(save) => match ready!(save.advance(machine))? {
-                    Saved::OnServer | Saved::InMemory => machine.send(Request::ReadParent, State::Rereading),
-                    Saved::Nowhere => self.read_past_old_schema(machine)?,
+                State::SavingReport(save) => match ready!(save.advance(machine)) {
+                    Ok(Saved::OnServer | Saved::InMemory) => machine.send(Request::ReadParent, State::Rereading),
+                    Ok(Saved::Nowhere) => self.read_past_old_schema(machine)?,
+                    Err(failure) if machine.is_parent_leaving() => {
+                        self.unsaved = Some(failure);
+                        self.choose_task(machine)
+                    }
+                    Err(failure) => return Poll::Ready(Err(failure)),
                 },
                 State::Rereading => {
                     let stored = ready!(machine.stored_parent())?;

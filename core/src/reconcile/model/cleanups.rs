@@ -19,6 +19,8 @@ pub(super) enum Obstacle {
     Panic,
     Wait,
     Pause,
+    /// It reports the name of a last backup, and waits until it sees that in the parent.
+    UnsavedBackup,
 }
 
 impl World {

@@ -102,7 +102,11 @@ impl Reconciler {
             Some(Obstacle::Panic) => return Err(Verdict::Panicked("a bug".into())),
             Some(Obstacle::Wait) => return Ok(End::waiting("Emptying", "the bucket is not empty")),
             Some(Obstacle::Pause) => return Ok(End::paused()),
-            None => {}
+            Some(Obstacle::UnsavedBackup) if cx.json["status"]["backup"].is_null() => {
+                report(cx, "backup", "last".into());
+                return Ok(End::waiting("BackingUp", "").requeue_after(SECOND));
+            }
+            Some(Obstacle::UnsavedBackup) | None => {}
         }
         if cx.drive(Prune::all_children).await.is_ok() {
             cx.run.witness.borrow_mut().completed = cx.parent.generation;

@@ -1,11 +1,13 @@
 //! Scripted histories in which the server refuses the parent's status.
 
 use super::app::{HOME, Spec};
-use super::incidents::Incident::{Delete, Edit, ToggleMembership};
+use super::cleanups::Obstacle;
+use super::incidents::Incident::{BlockCleanup, Delete, Edit, ToggleMembership};
 use super::script::{ALWAYS, Call, forbidden, scripted, status};
 use super::server::{Id, Kind};
 use super::world::{Setup, World};
 use crate::operator::children::Child;
+use crate::time::Duration;
 use serde_json::{Value, json};
 use std::prelude::rust_2024::*;
 
@@ -78,6 +80,24 @@ fn rejected_field_does_not_hold_a_cleanup() {
             world.happen(incident, 0);
             world.run_for(30);
             assert!(world.parent(0)["metadata"]["finalizers"].is_null(), "{pattern} {incident:?}");
+        }
+    }
+}
+
+#[test]
+fn cleanup_whose_own_field_is_refused_waits_until_its_deadline() {
+    for refusal in [forbidden(), invalid(), status(500, "etcd is full", Value::Null)] {
+        for cleanup_deadline in [None, Some(Duration::from_secs(300))] {
+            let mut world = World::new(0, Setup { cleanup_deadline, ..scripted() });
+            world.reject(STATUS, ALWAYS, refusal.clone());
+            world.happen(BlockCleanup(Some(Obstacle::UnsavedBackup)), 0);
+            world.happen(Delete, 0);
+            world.run_for(290);
+            assert_eq!(world.remaining_parents(), [0]);
+
+            world.run_for(20);
+            assert_eq!(world.remaining_parents().is_empty(), cleanup_deadline.is_some());
+            assert_eq!(world.count_events("CleanupAbandoned", ""), usize::from(cleanup_deadline.is_some()));
         }
     }
 }

@@ -26,6 +26,8 @@ pub(super) struct Children {
     stated: BTreeMap<ChildRef, Stated>,
     /// A hash of the fields of each shared object. Those are neither `stated` nor `applied`.
     shared: BTreeMap<ChildRef, u64>,
+    /// The shared objects whose apply has conflicted with the fields of another parent.
+    held_by_another_parent: BTreeSet<ChildRef>,
     /// The arguments of `skip_child`.
     skipped: BTreeSet<ChildRef>,
     /// The skipped children that exist on the server, and not in the cache.
@@ -71,6 +73,10 @@ impl Children {
     pub(super) fn share(&mut self, id: &ChildRef, contents: u64) -> Result<(), &'static str> {
         self.check_open()?;
         check_same(*self.shared.entry(id.clone()).or_insert(contents), contents)
+    }
+
+    pub(super) fn add_held_by_another_parent(&mut self, id: ChildRef) {
+        self.held_by_another_parent.insert(id);
     }
 
     pub(super) fn skip(&mut self, id: ChildRef) -> Result<(), &'static str> {
@@ -152,6 +158,10 @@ impl Children {
 
     pub(super) fn is_shared(&self, id: &ChildRef) -> bool {
         self.shared.contains_key(id)
+    }
+
+    pub(super) fn is_held_by_another_parent(&self, id: &ChildRef) -> bool {
+        self.held_by_another_parent.contains(id)
     }
 
     /// True if this wanted child is meant to keep earlier values.

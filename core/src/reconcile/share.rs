@@ -32,6 +32,8 @@ pub struct ShareFields {
     fields: SharedFields,
     /// The object as it was last seen, or null.
     live: Value,
+    /// Another parent had one of the fields when the apply was sent.
+    has_rival_parent: bool,
     state: State,
 }
 
@@ -56,7 +58,7 @@ impl ShareFields {
         } else {
             machine.send_for_child(&id, ApplyRequest::GetChild, State::Reading)
         };
-        Ok(ShareFields { id, fields, live, state })
+        Ok(ShareFields { id, fields, live, has_rival_parent: false, state })
     }
 
     /// Decides again, from the object as the server has it.
@@ -84,6 +86,7 @@ impl ShareFields {
 
     fn apply(&mut self, machine: &mut Machine<'_>) -> State {
         machine.memory.child(&self.id).is_shared = !self.fields.keep;
+        self.has_rival_parent = self.fields.are_held_by_another_parent(&self.live);
         let manager = self.fields.manager.clone();
         State::Applying(SharedApply::start(machine, &self.id, manager, self.fields.body.take(), &self.live))
     }
@@ -95,6 +98,9 @@ impl ShareFields {
         // The apply has no version, so its conflict is about a field, and a retry does not end it.
         let is_of_apply = matches!(&self.state, State::Applying(apply) if apply.is_applying());
         if is_of_apply && failure.is(ErrorClass::Conflict) {
+            if self.has_rival_parent {
+                machine.run.children.add_held_by_another_parent(self.id.clone());
+            }
             let why = format!("{}; remove that field from the object, or give it the wanted value", failure.cause());
             return Failure::Refused(cannot_apply(machine, &self.id, &why));
         }

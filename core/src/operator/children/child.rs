@@ -181,8 +181,9 @@ impl Child {
     /// - You add an item to an atomic list, such as a RoleBinding's `subjects`. The whole list is one field.
     /// - Two of your parents state the same field, and one changes its value. So let one parent own each field.
     ///
-    /// If the reconciler ignores that error and completes, the fields are still withdrawn from each object that it has
-    /// not tried to apply. That lets two parents swap objects, whose applies conflict until the old fields are gone.
+    /// If the reconciler ignores a failed apply and completes, it may have left a loop. So its fields stay on the objects
+    /// that it has not tried to apply, except with `Reconciler::prune_other_namespaces`, or if the failure is a conflict
+    /// with another parent. That lets two parents swap objects, whose applies conflict until the old fields are gone.
     /// After the failure of an ordinary child, nothing is withdrawn in that child's namespace.
     ///
     /// The server can refuse a withdrawal:

@@ -91,6 +91,14 @@ impl SharedFields {
         SharedStep::Prepare(guarded(json!({"metadata": {"managedFields": entries}}), live))
     }
 
+    /// True if another parent has one of the stated fields on `live`, and would withdraw it if it no longer wanted it.
+    pub(crate) fn are_held_by_another_parent(&self, live: &Value) -> bool {
+        let is_other_parent =
+            |name: &str| name.starts_with(PREFIX) && !name.ends_with(KEEP_SUFFIX) && name != self.manager;
+        let mut entries = metadata(live).managed_fields().filter(|entry| entry.manager().is_some_and(is_other_parent));
+        entries.any(|entry| FieldSet(entry.fields()).overlaps(&self.body))
+    }
+
     fn is_up_to_date(&self, fields: &Value, live: &Value) -> bool {
         let entry = metadata(live).apply_of(&self.manager);
         let ours = entry.map_or(FieldSet::NONE, |entry| FieldSet(entry.fields()));

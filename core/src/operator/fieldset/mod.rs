@@ -89,6 +89,17 @@ impl<'a> FieldSet<'a> {
         result
     }
 
+    /// True if `body` states a value that this set owns.
+    pub(crate) fn overlaps(self, body: &Value) -> bool {
+        self.differs_from_rest(FieldSet(&self.unstated(body)))
+    }
+
+    /// True if this set has a path that `rest`, a part of it, lacks.
+    fn differs_from_rest(self, rest: Self) -> bool {
+        let is_missing = self.owns_any() && !rest.owns_any();
+        is_missing || self.children().any(|(element, below)| below.differs_from_rest(rest.child(element)))
+    }
+
     /// The part of this set at `path` and below it, as a set of its own. Null if there is none.
     pub(crate) fn select(self, path: &[String]) -> Value {
         let Some((element, rest)) = path.split_first() else { return self.0.clone() };

@@ -201,11 +201,9 @@ impl Reconciler {
     }
 
     async fn apply(&self, cx: &Session<'_>, child: Child) -> Result<(), Failure> {
-        let is_shared = crate::operator::children::is_shared(&child);
         let result = cx.apply(child).await;
         let mut witness = cx.run.witness.borrow_mut();
         witness.has_failed_call |= result.is_err();
-        witness.has_failed_shared_apply |= result.is_err() && is_shared;
         if matches!(self.setup.habit, Habit::IgnoresErrors | Habit::Joins) { Ok(()) } else { result }
     }
 }

@@ -14,7 +14,6 @@ pub(super) struct Witness {
     /// The generation for which the user's function has made all of its calls with success.
     pub(super) completed: Option<i64>,
     pub(super) has_failed_call: bool,
-    pub(super) has_failed_shared_apply: bool,
     /// The reconciler has come to its end, and has promised to go on after each failed apply.
     pub(super) may_prune_after_failure: bool,
     /// The cleanup has returned paused.
@@ -34,7 +33,6 @@ impl Witness {
         let mut witness = Witness {
             completed: None,
             has_failed_call: false,
-            has_failed_shared_apply: false,
             may_prune_after_failure: false,
             is_paused: false,
             has_warned_of_abandoning: false,
@@ -122,9 +120,7 @@ impl World {
             if old["metadata"]["labels"][&label].is_null() || !new["metadata"]["labels"][&label].is_null() {
                 continue;
             }
-            // After a failed shared apply, the withdrawals go ahead, so that parents can swap objects.
-            let is_allowed = witness.has_failed_shared_apply
-                || witness.proves_unwanted(|spec| wanted_zones(spec).any(|it| it == zone));
+            let is_allowed = witness.proves_unwanted(|spec| wanted_zones(spec).any(|it| it == zone));
             assert!(other == index && is_allowed, "safety: the label {label} was withdrawn from {zone} without proof");
         }
     }

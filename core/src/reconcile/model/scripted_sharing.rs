@@ -2,9 +2,10 @@
 
 use super::app::HOME;
 use super::incidents::Incident;
+use super::reconciler::Habit;
 use super::script::{ALWAYS, Call, dropped_version, forbidden, scripted, status};
 use super::server::{DROPPED_VERSION, Id, Kind};
-use super::world::World;
+use super::world::{Setup, World};
 use crate::operator::children::Child;
 use crate::operator::json::{items, text};
 use serde_json::{Value, json};
@@ -119,4 +120,28 @@ fn removal_of_shared_fields_migrates_only_the_entries_of_a_dropped_version() {
     let versions = items(&object["metadata"]["managedFields"]).iter().map(|entry| text(&entry["apiVersion"]));
     assert_eq!(Vec::from_iter(versions), ["example.org/v1", "example.org/v1", "example.org/v1beta1"]);
     assert_eq!(object["spec"], json!({"tags": {}}));
+}
+
+#[test]
+fn failed_shared_apply_withdraws_other_fields_only_in_a_swap() {
+    let conflict = || status(409, "Apply failed with 1 conflict", Value::Null);
+    for (refusal, rival, field, is_swap) in [
+        (conflict(), "informer-shared-operator-0", "class", true),
+        (conflict(), "informer-shared-operator-0", "size", false),
+        (conflict(), "informer-shared-operator-0-keep", "class", false),
+        (conflict(), "kubectl", "class", false),
+        (forbidden(), "informer-shared-operator-0", "class", false),
+    ] {
+        let [first, later] = ["first", "later"].map(|name| Id::new(Kind::Service, HOME, name));
+        let mut world = World::new(0, Setup { habit: Habit::IgnoresErrors, ..scripted() });
+        world.server.apply(&first, rival, &first.with(json!({"spec": {field: "theirs"}}))).unwrap();
+        world.server.apply(&later, "owner", &later.with(json!({"spec": {"size": 1}}))).unwrap();
+        world.play([share(&later, json!({"class": "ours"}))]);
+
+        // The reconciler leaves its loop at the failure, so it does not come to `later`.
+        world.reject("first apply", ALWAYS, refusal);
+        world.play([share(&first, json!({"class": "ours"}))]);
+        assert_eq!(is_owned_by_parent(world.server.get(&later)), !is_swap, "{rival} {field}");
+        assert!(!world.is_ready(0));
+    }
 }

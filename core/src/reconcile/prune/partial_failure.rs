@@ -46,7 +46,8 @@ pub(super) fn keep_after_failure(machine: &mut Machine<'_>, candidates: &mut Can
     // With `prune_other_namespaces`, the reconciler promises to go on after each failure.
     let may_have_stopped = !failed.is_empty() && !machine.rules.policy.prunes_other_namespaces;
     // Two parents that swap shared objects each fail until the other has removed its fields.
-    let may_be_swap = failed.iter().any(|id| children.is_shared(id));
+    let mut failed_shared = failed.iter().filter(|id| children.is_shared(id)).peekable();
+    let may_be_swap = failed_shared.peek().is_some() && failed_shared.all(|id| children.is_held_by_another_parent(id));
 
     for candidate in candidates {
         let may_be_unreached = match candidate.part {

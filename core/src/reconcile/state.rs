@@ -50,6 +50,8 @@ pub struct Reconcile {
 
     /// What the user's function has returned.
     returned: Option<End>,
+    /// A task still held the context when the reconciler returned.
+    has_left_task: bool,
     /// The reconcile is over, although a task that it has left behind may still make calls.
     has_ended: bool,
 
@@ -123,6 +125,11 @@ impl Reconcile {
         self.returned = Some(end);
     }
 
+    /// The reconciler has returned, but something still holds its context, and so may yet apply a child.
+    pub fn leave_task(&mut self) {
+        self.has_left_task = true;
+    }
+
     /// Ends the reconcile. Its key can then run again.
     pub fn end(&mut self) {
         self.has_ended = true;
@@ -172,6 +179,10 @@ impl Reconcile {
     /// What the user's function has returned. `None` while it runs, and after its error.
     pub(super) fn returned_end(&self) -> Option<&End> {
         self.returned.as_ref()
+    }
+
+    pub(super) fn has_left_task(&self) -> bool {
+        self.has_left_task
     }
 
     pub(super) fn has_ended(&self) -> bool {

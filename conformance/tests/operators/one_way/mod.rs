@@ -8,6 +8,7 @@ mod finalizers;
 mod follow_ups;
 mod foreign;
 mod histories;
+mod left_tasks;
 mod leftovers;
 pub(crate) mod log;
 mod losses;

@@ -37,6 +37,7 @@ mod scripted_pruning;
 mod scripted_scaling;
 mod scripted_sharing;
 mod scripted_status;
+mod scripted_tasks;
 mod scripted_teardown;
 mod scripted_unsaved;
 mod server;

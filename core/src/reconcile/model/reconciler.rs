@@ -119,7 +119,7 @@ impl Reconciler {
             match call {
                 Call::Apply(child) => self.apply(cx, child.clone()).await?,
                 Call::Skip(id) => skip(cx, id)?,
-                Call::Late(_) => {}
+                Call::Late(_) => cx.run.reconcile.borrow_mut().leave_task(),
             }
         }
         Ok(())

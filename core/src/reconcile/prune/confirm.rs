@@ -19,10 +19,22 @@ pub(super) fn check_same_kinds(machine: &Machine<'_>) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Takes the response to `GetParent`, and fails if the parent on the server differs from the cached one.
+/// Fails if the reconciler has left a task that can still apply a child. A task that is about to end costs one retry.
+fn check_no_task(machine: &Machine<'_>) -> Result<(), Failure> {
+    if machine.run.has_left_task() {
+        let why = "a task still holds the reconciler's context; await the task, or give it only what it needs, \
+            such as cx.client()";
+        return Err(Failure::TryAgain(not_pruned(machine, why)));
+    }
+    Ok(())
+}
+
+/// Takes the response to `GetParent`, and fails if the parent on the server differs from the cached one, or the reconciler
+/// has [left a task](check_no_task).
 pub(super) fn confirm_parent(machine: &mut Machine<'_>, scope: Scope) -> StepResult<ConfirmedParent> {
     if !machine.parent.is_terminating {
-        return machine.confirmed_parent();
+        let parent = ready!(machine.confirmed_parent())?;
+        return Poll::Ready(check_no_task(machine).map(|()| parent));
     }
     let is_cleanup = matches!(machine.run.task(), Task::Cleanup(_));
     let live = match ready!(machine.stored_parent()) {

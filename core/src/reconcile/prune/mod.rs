@@ -4,6 +4,7 @@
 //!
 //! - a `Reconciler` waits, pauses or returns an error (`conclude.rs`);
 //! - a call of `apply_child` has failed or was not awaited, except after a partial failure (`partial_failure.rs`);
+//! - a task still holds the reconciler's context (`confirm.rs`);
 //! - an earlier run of the same spec has called `apply_child` after its return, and this run does not want that child;
 //! - the parent waits in the rollout, a StatefulSet to delete has a claim that is being deleted, or a read fails
 //!   (`decide.rs`);

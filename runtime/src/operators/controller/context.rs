@@ -58,6 +58,8 @@ pub struct Context<T> {
     pub(super) scope: Option<Arc<ReconcileScope>>,
     /// Replaces the factory's client.
     pub(super) client: AssertUnwindSafe<Option<AnyClient>>,
+    /// Counts the clones of the context that a `Reconciler` has received.
+    pub(super) clones: Option<Arc<()>>,
 }
 
 impl<T> Clone for Context<T> {
@@ -68,6 +70,7 @@ impl<T> Clone for Context<T> {
             deadline: self.deadline,
             scope: self.scope.clone(),
             client: AssertUnwindSafe(self.client.clone()),
+            clones: self.clones.clone(),
         }
     }
 }
@@ -77,7 +80,7 @@ impl<T: Send + Sync + 'static> Context<T> {
     ///
     /// It belongs to no controller, so calls such as `apply_child` fail with it.
     pub fn new(lister: Lister<T>) -> Self {
-        Context { lister, attempt: 1, deadline: None, scope: None, client: AssertUnwindSafe(None) }
+        Context { lister, attempt: 1, deadline: None, scope: None, client: AssertUnwindSafe(None), clones: None }
     }
 
     /// Sets the attempt number.

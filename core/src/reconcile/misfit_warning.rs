@@ -1,9 +1,7 @@
 //! [`WarnOfMisfit`]: records an Event about a stored value that does not fit its type, where no `Ready` shows it.
 
 use super::machine::{Machine, Procedure, StepResult};
-use crate::object::DecodeError;
 use crate::operator::readiness::RECONCILE_FAILED;
-use alloc::format;
 use alloc::string::String;
 
 /// One warning Event. It writes nothing to the parent.
@@ -13,13 +11,6 @@ impl WarnOfMisfit {
     /// Reports a parent that does not decode, and that `Controller::only` may reject.
     pub fn undecodable(machine: &mut Machine<'_>, message: String) -> Self {
         machine.warn(RECONCILE_FAILED, message, WarnOfMisfit(()))
-    }
-
-    /// Reports that the cleanup does not see the value which `error` names.
-    pub fn before_cleanup(machine: &mut Machine<'_>, error: &DecodeError) -> Self {
-        let message =
-            format!("the cleanup gets a default in place of a stored value, and may leave something behind: {error}");
-        machine.warn("StatusValueIgnored", message, WarnOfMisfit(()))
     }
 }
 

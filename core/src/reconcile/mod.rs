@@ -65,6 +65,7 @@ mod stuck_pod;
 mod task;
 mod tracked_reads;
 mod turn;
+mod undecodable;
 mod unhealthy;
 mod unsaved;
 mod unsaved_report;

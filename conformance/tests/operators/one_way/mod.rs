@@ -24,6 +24,7 @@ mod pruning_faults;
 mod refusals;
 mod requests;
 mod restores;
+mod rollbacks;
 mod runtimes;
 mod shapes;
 mod standbys;

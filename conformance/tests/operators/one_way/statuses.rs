@@ -156,13 +156,6 @@ mod live {
             self.site.get(self.plural, "a")
         }
 
-        /// The messages of the Events `StatusValueIgnored`.
-        fn ignored_values(&self) -> Vec<String> {
-            let mut events = self.site.cluster.list("events.events.k8s.io").unwrap();
-            events.retain(|it| it["reason"] == "StatusValueIgnored" && it["regarding"]["namespace"] == self.plural);
-            events.iter().map(|event| event["note"].to_string()).collect()
-        }
-
         /// Returns the status once `Ready` is current and has this message.
         #[track_caller]
         fn await_message(&self, message: &str) -> Value {
@@ -266,7 +259,7 @@ mod live {
         Ok(seeing(seen))
     }
 
-    fn newer_variant_stops_the_reconciler_but_not_the_cleanup<T: Object + Serialize>(plural: &'static str) {
+    fn newer_variant_stops_the_reconciler_and_the_cleanup<T: Object + Serialize>(plural: &'static str) {
         let fields = json!({"id": {"type": "string"}, "phase": {"type": "string"}, "size": {"type": "integer"}});
         let kind = Kind::new(plural, Some(fields));
         let strict = |it: Controller<T>| {
@@ -294,30 +287,30 @@ mod live {
 
         let _running = kind.run(strict);
         migrate();
-        assert_eq!(kind.ignored_values(), [""; 0]);
         kind.delete();
-        assert_eq!(kind.await_message("b-1 Running")["phase"], "Migrating");
-        await_calls();
-        let warnings = kind.ignored_values();
-        assert!(warnings.len() == 1 && warnings[0].contains("status.phase does not fit"), "{warnings:?}");
+        until("Ready to say how the wait ends", || {
+            condition(&kind.get(), "Ready").to_string().contains("kubectl patch")
+        });
+        kind.patch(json!({"status": {"id": "b-2", "phase": "Running"}}));
+        kind.await_message("b-2 Running");
     }
 
     #[test]
     #[ignore = "needs a live cluster"]
-    fn newer_variant_in_parent_status_stops_the_reconciler_but_not_the_cleanup() {
-        newer_variant_stops_the_reconciler_but_not_the_cleanup::<Parent<ParentStatus<Older>>>("rollbacks");
+    fn newer_variant_in_parent_status_stops_the_reconciler_and_the_cleanup() {
+        newer_variant_stops_the_reconciler_and_the_cleanup::<Parent<ParentStatus<Older>>>("rollbacks");
     }
 
     #[test]
     #[ignore = "needs a live cluster"]
-    fn newer_variant_in_own_status_type_stops_the_reconciler_but_not_the_cleanup() {
+    fn newer_variant_in_own_status_type_stops_the_reconciler_and_the_cleanup() {
         #[derive(Deserialize, Serialize)]
         struct Own {
             conditions: Vec<Condition>,
             #[serde(flatten)]
             fields: Older,
         }
-        newer_variant_stops_the_reconciler_but_not_the_cleanup::<Parent<Own>>("downgrades");
+        newer_variant_stops_the_reconciler_and_the_cleanup::<Parent<Own>>("downgrades");
     }
 
     #[test]

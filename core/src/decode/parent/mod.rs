@@ -4,7 +4,7 @@
 //! |---|---|
 //! | Only the CRD's default | No status |
 //! | A status that does not fit, and has nothing for the type but `Ready`, `observedGeneration` and empty values | No status |
-//! | A value that does not fit, such as a newer enum variant | An error. With [`Misfits::Ignore`], or during a deletion, as if it were missing |
+//! | A value that does not fit, such as a newer enum variant | An error. With [`Misfits::Ignore`], as if it were missing |
 //! | No value for a required field | A stand-in: an empty value, or an enum's first variant |
 //!
 //! A reconcile writes only what it changes, so the server keeps its values. Outside the status, every error stays one.
@@ -65,13 +65,6 @@ pub fn approximate_parent<T: Object>(json: &[u8], resource: &Resource) -> Option
     Some((T::decode(parent.to_string().as_bytes(), resource).ok()?, variants))
 }
 
-/// Fails if a stored status value does not fit its type, even if the parent is being deleted.
-pub fn check_parent<T: Object>(json: &[u8], resource: &Resource) -> Result<(), DecodeError> {
-    let mut parent: Value = decode_json(json)?;
-    set(&mut parent["metadata"], "deletionTimestamp", None);
-    decode_parent::<T>(parent.to_string().as_bytes(), resource, Misfits::Reject).map(drop)
-}
-
 /// Like [`decode_parent`], with another function in place of [`Object::decode`].
 pub(super) fn decode_with<T>(
     json: &[u8],
@@ -109,8 +102,7 @@ pub(crate) fn accepts_status(probe: Probe, status: &Value) -> bool {
 /// Edits the status of a parent that has failed to decode with `error`.
 fn make_decodable(json: &[u8], probe: Probe, misfits: Misfits, error: DecodeError) -> Result<String, DecodeError> {
     let Some(stored) = decode_json::<Value>(json).ok().filter(|it| it["status"].is_object()) else { return Err(error) };
-    // Without its cleanup, a parent with a finalizer could not be deleted.
-    let is_lenient = misfits == Misfits::Ignore || stored["metadata"]["deletionTimestamp"].is_string();
+    let is_lenient = misfits == Misfits::Ignore;
     if is_lenient && probe(&stored).is_err() {
         let mut marked = stored.clone();
         marked["status"][IGNORE_MISFITS] = true.into();

@@ -130,8 +130,8 @@ macro_rules! __reconciler {
             /// - The [default of the CRD](crate::Operator::crd) is no status. Neither is one that lacks a required field, and has nothing
             ///   for the type but `Ready`, `observedGeneration` and empty values. A rollout's condition makes it one, so test a field instead.
             /// - A value that does not fit, such as an enum variant of a newer release, stops that parent, and `Ready` names the
-            ///   field. An `#[serde(other)]` variant accepts it. During a deletion it counts as missing, and the cleanup gets
-            ///   the warning Event `StatusValueIgnored`.
+            ///   field. An `#[serde(other)]` variant accepts it. It stops the cleanup too, until the `cleanup_deadline` if there
+            ///   is one.
             /// - A missing required field is empty, zero, or the first variant of its enum. If its type accepts no such value, and other
             ///   fields of yours are stored, the parent is not reconciled, and `Ready` names the field. An `Option` avoids that.
             ///

@@ -305,10 +305,8 @@ impl<T: Object> Context<T> {
 
         // Decode the fields as they are stored, with the earlier edits of this report.
         let FieldsToEdit { current, defaults } = fields_to_edit(self.scope(), parent, &F::default())?;
-        // A stored value that does not fit must not block the cleanup of a parent that is being deleted.
-        let misfits = if parent.metadata().is_terminating() { Misfits::Ignore } else { Misfits::Reject };
         let mut fields: F = with_report(self.scope(), |_| {
-            decode_status_fields(&current, &defaults, misfits).map_err(|error| error.to_string())
+            decode_status_fields(&current, &defaults, Misfits::Reject).map_err(|error| error.to_string())
         })?;
 
         // Report only what `edit` changes.

@@ -22,13 +22,12 @@ use crate::operators::reconcile::SendRequest;
 use crate::operators::reconcile::run::{ActiveRun, AnyParent, Membership};
 use crate::operators::reconcile::session::Session;
 use crate::operators::reconcile::state::OperatorState;
-use informer_core::__private::decode::{Misfits, Variants, approximate_parent, check_parent, decode_parent};
+use informer_core::__private::decode::{Misfits, Variants, approximate_parent, decode_parent};
 use informer_core::__private::reconcile::{
     Begin, Begun, Cached, Conclude, FollowUp, Function, WarnOfMisfit, WriteReport, dynamic, has_foreign_ready,
     has_own_status,
 };
 use informer_core::controller::{End, Outcome, Overdue, ReconcileError, Verdict};
-use informer_core::object::DecodeError;
 use informer_core::store::Lookup;
 use informer_core::{DynamicObject, Key, Obj, Object, Resource};
 use serde::Serialize;
@@ -72,9 +71,6 @@ enum Responsibility {
     Foreign,
 }
 
-/// [`check_parent`] for the parents' type.
-type CheckParent = fn(&[u8], &Resource) -> Result<(), DecodeError>;
-
 impl<T: Object + Serialize> Functions<T> {
     /// The functions of a controller without a cleanup.
     pub fn new(builder: &ControllerBuilder<T>, resource: Resource, reconciler: UserFunction<T>) -> Self {
@@ -103,7 +99,7 @@ impl<T: Object + Serialize> Functions<T> {
         let functions = Arc::clone(self);
         let is_selected = self.only.as_ref().is_none_or(|only| only(&parent));
         let invoke = Box::new(move |begun| functions.invoke(begun, parent, cx));
-        run_function(scope, client, cached, is_selected, check_parent::<T>, invoke)
+        run_function(scope, client, cached, is_selected, invoke)
     }
 
     /// `None` if the controller has no `only`.
@@ -186,18 +182,11 @@ fn run_function(
     client: Arc<dyn SendRequest>,
     parent: Arc<dyn AnyParent>,
     is_selected: bool,
-    check: CheckParent,
     invoke: Invoke,
 ) -> UserFuture<Outcome> {
     Box::pin(async move {
         let session = register_run(&scope, client, parent.clone())?;
         if let Some(begun) = session.drive(|machine| Begin::start(machine, &*parent, is_selected)).await? {
-            // The cleanup runs even if a status value does not fit its type, but after a warning.
-            if let (Function::Cleanup, Some(stored)) = (begun.function, &begun.newer)
-                && let Err(error) = check(stored.json().as_bytes(), &session.state.rules.parents)
-            {
-                session.drive(|machine| Ok(WarnOfMisfit::before_cleanup(machine, &error))).await?;
-            }
             // A function that hangs must not keep the controller's state alive.
             drop(session);
             let end = invoke(begun).await?;
@@ -240,8 +229,11 @@ fn fail_undecodable(
         match responsibility {
             Responsibility::Ours => {
                 let session = register_run(&scope, client, parent.clone())?;
-                session.drive(|machine| Ok(Begin::undecodable(machine, &*parent))).await?;
-                Err(ReconcileError::give_up(message))
+                match session.drive(|machine| Ok(Begin::undecodable(machine, &*parent))).await? {
+                    Some(_) => Err(ReconcileError::give_up(session.step(|it| it.advise_on_undecodable(message))?)),
+                    // It is being deleted without a cleanup, so nothing needs its type.
+                    None => Ok(Outcome::done()),
+                }
             }
             Responsibility::Uncertain => {
                 let session = Session::new(Some(state), &scope.run, &*parent, client)?;

@@ -10,4 +10,5 @@ mod node;
 mod numbers;
 mod one_way;
 mod stacks;
+mod stale_tasks;
 mod stored;

@@ -165,8 +165,8 @@ impl Barrier {
 
     /// True while the manager's leader tasks have to wait, for `timeout` at most. Call it once the factory is fresh.
     ///
-    /// Unlike a reconcile, a task that reads a skipped cache is not cancelled. So the tasks wait for the skipped caches
-    /// that are likely to catch up.
+    /// A task that reads a skipped cache has its writes refused, but it can still act on another system. So the tasks
+    /// wait for the skipped caches that are likely to catch up.
     pub(crate) fn holds_tasks(&mut self, factory: &FactoryCore, timeout: Duration) -> bool {
         let is_first_call = self.awaited_by_tasks.is_none();
         let were_tasks_released = self.awaited_by_tasks.as_ref().is_some_and(Vec::is_empty);

@@ -44,8 +44,10 @@ use std::time::Duration;
 /// If a reconcile reads a skipped cache that has not caught up yet, its writes are refused, and it is retried. A
 /// reconciler can check `is_readable()` first.
 ///
-/// A leader task has no such protection, so it must call `catch_up` before it deletes anything. To lower that risk,
-/// leader tasks wait longer for a cache that gets 503 or whose cluster is merely slow, and a warning names the cache.
+/// The same holds for a leader task, which fails at its first refused write. One from `add_leader_task` then starts again,
+/// and any other fails the manager. Reads on a thread or task that it has spawned are not noticed.
+///
+/// Leader tasks also wait longer for a cache that gets 503 or whose cluster is merely slow, and a warning names the cache.
 /// The tasks start anyway in these cases:
 ///
 /// - `sync_timeout` has passed.

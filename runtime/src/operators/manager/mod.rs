@@ -15,6 +15,7 @@ mod progress;
 #[cfg(feature = "metrics")]
 mod recorder;
 mod signals;
+mod stale_read;
 mod supervisor;
 pub(crate) mod task;
 mod tasks;

@@ -2,6 +2,7 @@
 
 use super::exit::with_sources;
 use super::hooks::Hooks;
+use super::stale_read::StaleRead;
 use crate::base::clock::Clock;
 use crate::base::guard;
 use crate::base::sync::atomic::{AtomicBool, Ordering};
@@ -78,7 +79,8 @@ pub struct Task {
     failure: Mutex<Option<BoxError>>,
     stopping: AtomicBool,
     cancelled: AtomicBool,
-    /// Notified on a stop and on a cancellation.
+    stale_read: StaleRead,
+    /// Notified on a stop, on a cancellation, and when a stale read refuses a write.
     wake: Signal,
     /// Wakes the manager.
     changed: Arc<Signal>,
@@ -97,6 +99,7 @@ impl Task {
             failure: Mutex::default(),
             stopping: AtomicBool::new(false),
             cancelled: AtomicBool::new(false),
+            stale_read: StaleRead::default(),
             wake: Signal::new(),
             changed,
             clock,
@@ -123,6 +126,10 @@ impl Task {
 
     /// Implements `TaskContext::is_stopping`.
     pub fn is_stopping(&self) -> bool {
+        self.is_stopped_by_manager() || self.stale_read.has_refused_write()
+    }
+
+    fn is_stopped_by_manager(&self) -> bool {
         self.stopping.load(Ordering::Acquire) || self.is_cancelled()
     }
 
@@ -191,12 +198,22 @@ impl Task {
 
     pub(super) fn spawn(self: &Arc<Self>, body: TaskBody, host: &Arc<dyn Host>, now: Instant) {
         *self.state.lock() = TaskState::Starting(now);
-        let mut body = body(Arc::clone(self));
+        let mut body = self.until_refused(body);
         if self.is_repeated {
             body = Box::pin(Arc::clone(self).restart_after_errors(body, Arc::clone(host)));
         }
         let run = Run { body: Some(body), task: Arc::clone(self), result: None };
         host.spawn(&format!("informer-task-{}", self.name), Box::pin(run.run(Arc::clone(host))));
+    }
+
+    /// Creates the future of `body`, which fails once a [`StaleRead`] has refused a write.
+    fn until_refused(self: &Arc<Self>, body: TaskBody) -> Job<'static, Result<(), BoxError>> {
+        let mut body = body(Arc::clone(self));
+        let task = Arc::clone(self);
+        Box::pin(poll_fn(move |cx| {
+            let poll = body.as_mut().poll(cx);
+            task.stale_read.refusal().map_or(poll, |refusal| Poll::Ready(Err(refusal.into())))
+        }))
     }
 
     /// Runs `body`, and a new one after each error, until the task is stopped. An outage must not end the manager, and
@@ -211,9 +228,10 @@ impl Task {
         loop {
             let started = now();
             let cause = match body.await {
-                Err(error) if !self.is_stopping() => with_sources(&*error),
+                Err(error) if !self.is_stopped_by_manager() => with_sources(&*error),
                 result => return result,
             };
+            self.stale_read.reset();
             if now() > started + MAX_RESTART_DELAY {
                 delay = FIRST_RESTART_DELAY;
             }
@@ -225,7 +243,7 @@ impl Task {
             let is_stopped = self.stopped_within(&*host, delay, now).await;
             let factory = self.factory.lock().clone();
             match factory {
-                Some(factory) if !is_stopped => body = factory()(Arc::clone(&self)),
+                Some(factory) if !is_stopped => body = self.until_refused(factory()),
                 Some(_) | None => return Ok(()),
             }
             delay = MAX_RESTART_DELAY.min(2 * delay);
@@ -245,7 +263,30 @@ impl Task {
 
 impl RequestScope for Task {
     fn may_write(&self) -> bool {
-        !self.is_cancelled()
+        if self.is_cancelled() {
+            return false;
+        }
+        let is_refused = self.stale_read.refuse_write();
+        if is_refused {
+            self.wake.notify();
+        }
+        !is_refused
+    }
+
+    fn read_too_early(&self, subject: &str) {
+        if self.when == RunWhen::Leader {
+            self.stale_read.record(|| format!("{subject}, which has not synced"));
+        }
+    }
+
+    fn read_behind(&self, subject: &str, server: &str) {
+        if self.when == RunWhen::Leader {
+            self.stale_read.record(|| format!("{subject}, which is behind its server {server}"));
+        }
+    }
+
+    fn refusal(&self) -> Option<String> {
+        self.stale_read.refusal()
     }
 
     fn can_end(&self) -> bool {

@@ -1,5 +1,6 @@
 //! An `Operator` of databases, on the simulator and on the live cluster.
 
+mod autoscaled;
 pub(crate) mod claims;
 mod copies;
 mod endings;
@@ -7,6 +8,7 @@ mod finalizers;
 mod follow_ups;
 mod foreign;
 mod histories;
+mod left_tasks;
 mod leftovers;
 pub(crate) mod log;
 mod losses;
@@ -22,6 +24,7 @@ mod pruning_faults;
 mod refusals;
 mod requests;
 mod restores;
+mod rollbacks;
 mod runtimes;
 mod shapes;
 mod standbys;

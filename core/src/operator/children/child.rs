@@ -181,8 +181,9 @@ impl Child {
     /// - You add an item to an atomic list, such as a RoleBinding's `subjects`. The whole list is one field.
     /// - Two of your parents state the same field, and one changes its value. So let one parent own each field.
     ///
-    /// If the reconciler ignores that error and completes, the fields are still withdrawn from each object that it has
-    /// not tried to apply. That lets two parents swap objects, whose applies conflict until the old fields are gone.
+    /// If the reconciler ignores a failed apply and completes, it may have left a loop. So its fields stay on the objects
+    /// that it has not tried to apply, except with `Reconciler::prune_other_namespaces`, or if the failure is a conflict
+    /// with another parent. That lets two parents swap objects, whose applies conflict until the old fields are gone.
     /// After the failure of an ordinary child, nothing is withdrawn in that child's namespace.
     ///
     /// The server can refuse a withdrawal:
@@ -306,8 +307,8 @@ impl Child {
     /// item is also used when that item is created.
     ///
     /// If someone deletes the child, it is created again with the released values, and the replica count, that the operator's
-    /// informer last saw. If it was down at the time, it has seen none. So **state `replicas`, and release it, if a count of 1
-    /// could cost data**, as with the retention policy `whenScaled: Delete`.
+    /// informer last saw. If it was down at the time, it has seen none. A StatefulSet with the retention policy
+    /// `whenScaled: Delete` still gets a replica for each of its claims that exists and is not being deleted.
     ///
     /// See the example on [`Child`].
     #[doc(alias = "ignoreDifferences", alias = "ignore_changes")]

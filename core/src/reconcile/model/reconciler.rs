@@ -102,7 +102,11 @@ impl Reconciler {
             Some(Obstacle::Panic) => return Err(Verdict::Panicked("a bug".into())),
             Some(Obstacle::Wait) => return Ok(End::waiting("Emptying", "the bucket is not empty")),
             Some(Obstacle::Pause) => return Ok(End::paused()),
-            None => {}
+            Some(Obstacle::UnsavedBackup) if cx.json["status"]["backup"].is_null() => {
+                report(cx, "backup", "last".into());
+                return Ok(End::waiting("BackingUp", "").requeue_after(SECOND));
+            }
+            Some(Obstacle::UnsavedBackup) | None => {}
         }
         if cx.drive(Prune::all_children).await.is_ok() {
             cx.run.witness.borrow_mut().completed = cx.parent.generation;
@@ -115,7 +119,7 @@ impl Reconciler {
             match call {
                 Call::Apply(child) => self.apply(cx, child.clone()).await?,
                 Call::Skip(id) => skip(cx, id)?,
-                Call::Late(_) => {}
+                Call::Late(_) => cx.run.reconcile.borrow_mut().leave_task(),
             }
         }
         Ok(())
@@ -197,11 +201,9 @@ impl Reconciler {
     }
 
     async fn apply(&self, cx: &Session<'_>, child: Child) -> Result<(), Failure> {
-        let is_shared = crate::operator::children::is_shared(&child);
         let result = cx.apply(child).await;
         let mut witness = cx.run.witness.borrow_mut();
         witness.has_failed_call |= result.is_err();
-        witness.has_failed_shared_apply |= result.is_err() && is_shared;
         if matches!(self.setup.habit, Habit::IgnoresErrors | Habit::Joins) { Ok(()) } else { result }
     }
 }

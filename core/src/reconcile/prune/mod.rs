@@ -4,6 +4,7 @@
 //!
 //! - a `Reconciler` waits, pauses or returns an error (`conclude.rs`);
 //! - a call of `apply_child` has failed or was not awaited, except after a partial failure (`partial_failure.rs`);
+//! - a task still holds the reconciler's context (`confirm.rs`);
 //! - an earlier run of the same spec has called `apply_child` after its return, and this run does not want that child;
 //! - the parent waits in the rollout, a StatefulSet to delete has a claim that is being deleted, or a read fails
 //!   (`decide.rs`);
@@ -163,6 +164,7 @@ impl Prune {
                 (PruneAction::Delete(prunable), Some(parent)) => {
                     let deletion = Deletion::new(stored.object(), Proof::Unwanted(*prunable), parent);
                     let reason = deletion.reason.clone();
+                    machine.memory.created.pruned(machine.parent, machine.caches.resource(id), &id.key);
                     return Ok(machine.send_for_child(id, ApplyRequest::Delete(deletion), State::Deleting { reason }));
                 }
                 (PruneAction::RemoveFields, Some(_)) => {

@@ -53,7 +53,8 @@ macro_rules! __reconciler {
                 /// different field managers and finalizers. `is_member` must be quick, and depend only on the parent.
                 ///
                 /// The cleanup does not wait for a rollout. The former member keeps its last status, but the condition
-                /// `RolledOut` in that status no longer holds a slot.
+                /// `RolledOut` in that status no longer holds a slot. It also keeps the record of each claim or generated
+                /// Secret that the library has not deleted. If one is missing when the parent returns, it counts as lost.
                 ///
                 /// If a parent does not decode, `is_member` sees it with empty values in place of those that do not fit. That
                 /// decides only whether the error is shown on it. If an enum does not fit, and the parent has neither your status nor
@@ -129,26 +130,25 @@ macro_rules! __reconciler {
             /// - The [default of the CRD](crate::Operator::crd) is no status. Neither is one that lacks a required field, and has nothing
             ///   for the type but `Ready`, `observedGeneration` and empty values. A rollout's condition makes it one, so test a field instead.
             /// - A value that does not fit, such as an enum variant of a newer release, stops that parent, and `Ready` names the
-            ///   field. An `#[serde(other)]` variant accepts it. During a deletion it counts as missing, and the cleanup gets
-            ///   the warning Event `StatusValueIgnored`.
+            ///   field. An `#[serde(other)]` variant accepts it. It stops the cleanup too, until the `cleanup_deadline` if there
+            ///   is one.
             /// - A missing required field is empty, zero, or the first variant of its enum. If its type accepts no such value, and other
             ///   fields of yours are stored, the parent is not reconciled, and `Ready` names the field. An `Option` avoids that.
             ///
             /// This applies to the parents' informer, and not to other informers or to calls of the client.
             ///
             /// If the status write fails, the reported fields are logged, kept in memory, and written before the reconciler runs
-            /// again. If the server refuses a value, the others are stored, `Ready` says so, and the reconcile is not retried;
-            /// later reconciles still see that value until the spec is edited. If it refuses every write, the parent gets the
-            /// warning Event `StatusNotWritten`.
+            /// again. If the server refuses a value, the others are stored, and `Ready` says so. The reconciler is then not called
+            /// until the server accepts that value, or an edit of the spec discards it. If the server refuses every write, the
+            /// parent gets the warning Event `StatusNotWritten`.
             ///
             /// [`Context::report`] describes the requests, and what happens with two writers of one field
             /// or a new API version of the parent.
             ///
             /// # Limits of the status
             ///
-            /// In two cases, the reconciler sees a reported value that is only in memory: the parent was deleted since,
-            /// or the server rejects the status as invalid and the spec was edited since. That one edit also covers
-            /// what is reported after it, until a write succeeds.
+            /// A cleanup can see a reported value that is only in memory, so that it can delete what the value names. A reconciler
+            /// sees such a value only if the server drops the field, because the CRD lacks it.
             ///
             /// Two parents that read each other run each other without end if each reports the current time, or an
             /// error with a request id. That loop is not slowed down. It gets a warning if both parents are in the same

@@ -48,13 +48,3 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
 - {apiGroups: [example.com], resources: [apps], verbs: [get, list, watch]}
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRole
-metadata:
-  name: "app-operator:edit"
-  labels:
-    app.kubernetes.io/name: app-operator
-    rbac.authorization.k8s.io/aggregate-to-edit: "true"
-rules:
-- {apiGroups: [example.com], resources: [apps], verbs: [create, update, patch, delete, deletecollection]}

@@ -120,6 +120,6 @@ fn notes_name_a_pod_mutator_without_namespaces_and_omitted_roles() {
     let with = |flags| notes(&mut example(&format!("queues manifests --namespace ops {flags}")));
     assert!(with("--image i --watch-namespace ops").contains("can match no Pod"));
     assert!(with("--rules").contains("leaves out the webhook server's roles"));
-    let usual = with("--image i --watch-namespace ops,shop");
+    let usual = with("--image i --watch-namespace ops,shop --edit-role");
     assert_eq!(usual, "note: without --webhook-ca, reading a Queue needs cert-manager\n");
 }

@@ -88,6 +88,20 @@ fn invalid_variable_is_named_and_stops_only_run() {
 
 #[test]
 #[ignore = "needs the example programs"]
+fn edit_role_is_printed_only_on_request() {
+    let (printed, notes) = run("operator", "", "manifests --namespace ops").unwrap();
+    assert!(printed.contains("aggregate-to-view") && !printed.contains("aggregate-to-edit"), "{printed}");
+    assert!(notes.contains("without --edit-role") && notes.contains("ClusterRole app-operator:ops:edit"), "{notes}");
+
+    let (printed, notes) = run("operator", "", "manifests --namespace ops --edit-role").unwrap();
+    assert!(printed.contains("aggregate-to-edit") && printed.contains(r#"name: "app-operator:ops:edit""#), "{printed}");
+    assert_eq!(notes, "");
+    assert_eq!(run("operator", "", "manifests --no-aggregated-roles").unwrap().1, "");
+    assert!(run("operator", "", "manifests --no-aggregated-roles --edit-role").unwrap_err().contains("cannot be used"));
+}
+
+#[test]
+#[ignore = "needs the example programs"]
 fn user_id_and_aggregated_roles_can_be_left_out() {
     let (all, _) = run("operator", "", "manifests --image op:1").unwrap();
     for (flag, text) in [("--no-run-as-user", "runAsUser"), ("--no-aggregated-roles", "aggregate-to-")] {

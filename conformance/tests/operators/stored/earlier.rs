@@ -179,7 +179,8 @@ fn printed_objects_keep_their_names_and_selector() {
     let identity =
         |it: &Value| json!([it["kind"], it["metadata"]["namespace"], it["metadata"]["name"], it["spec"]["selector"]]);
     let image = Some("example.com/database-operator:2".into());
-    let options = ManifestOptions { namespace: Some("ops".into()), image, ..ManifestOptions::default() };
+    let options =
+        ManifestOptions { namespace: Some("ops".into()), image, has_edit_role: true, ..ManifestOptions::default() };
     for release in [FIRST, SECOND] {
         let printed = parse(&manifests(&operator("2", release.share), &options).unwrap());
         let identities = Vec::from_iter(printed.iter().map(identity));

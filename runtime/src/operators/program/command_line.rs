@@ -69,13 +69,15 @@ pub(super) fn command(own: &Command) -> Command {
     let label =
         option("operator-prometheus-label", "KEY=VALUE").action(ArgAction::Append).requires("operator-prometheus");
     let policy = option("operator-network-policy", "NAMESPACE");
+    let edit_role = flag("operator-edit-role").conflicts_with("operator-no-aggregated-roles");
     let manifests = Command::new("manifests")
         .about("Print the CRDs, the ServiceAccount and its roles, and with an image the Deployment")
         .arg(option("operator-namespace", "NAME").help("The namespace that the operator runs in"))
         .arg(option("operator-image", "IMAGE").help("Add a Deployment of this image"))
         .arg(flag("operator-no-crds").help("Leave out the CRDs, to roll back or uninstall"))
         .arg(flag("operator-no-run-as-user").help("Leave the user id to the platform, as OpenShift requires"))
-        .arg(flag("operator-no-aggregated-roles").help("Do not let every namespace's editors use the custom resources"))
+        .arg(flag("operator-no-aggregated-roles").help("Do not let every namespace's viewers read the custom resources"))
+        .arg(edit_role.help("Let every namespace's editors change the custom resources, and so use the operator"))
         .arg(flag("operator-prometheus").help("Add a PodMonitor and a PrometheusRule with the alerts"))
         .arg(label.help("Give both a label by which your Prometheus selects them. Can be repeated"))
         .arg(policy.help("Add a NetworkPolicy that lets only Pods of this namespace reach the metrics"))
@@ -207,6 +209,7 @@ impl CommandLine {
             omits_definitions: flags.get_flag("operator-no-crds"),
             omits_user: flags.get_flag("operator-no-run-as-user"),
             omits_aggregated_roles: flags.get_flag("operator-no-aggregated-roles"),
+            has_edit_role: flags.get_flag("operator-edit-role"),
             has_webhook_budget: self.of_command("operator-webhook-pdb") == Some(true),
             only_alerts: flags.get_flag("operator-alerts"),
             has_monitors: flags.get_flag("operator-prometheus"),

@@ -60,8 +60,10 @@ pub struct ManifestOptions {
     pub log_filter: Option<String>,
     /// Leaves out `runAsUser`.
     pub omits_user: bool,
-    /// Leaves out the roles that extend `view` and `edit`.
+    /// Leaves out the role that extends `view`.
     pub omits_aggregated_roles: bool,
+    /// Adds the role that extends `edit` and `admin`.
+    pub has_edit_role: bool,
     /// The content of the file of `--webhook-ca`.
     pub webhook_ca: Option<Vec<u8>>,
     /// Adds a PodDisruptionBudget for the webhook server.
@@ -245,7 +247,7 @@ impl<'a> Printer<'a> {
             objects.extend_from_slice(&self.definitions);
         }
         objects.extend(self.account(&roles));
-        objects.extend(self.aggregated_roles());
+        objects.extend(self.aggregated_roles()?);
         let lease_namespaces = manager.lease_namespaces();
         objects.extend(self.options.image.as_ref().map(|image| self.deployment(image, !lease_namespaces.is_empty())));
         if let Some(scraper) = &self.options.scraper_namespace {
@@ -392,12 +394,13 @@ impl<'a> Printer<'a> {
         })
     }
 
-    /// Adds the namespaced custom resources to the built-in roles `view`, and `edit` and `admin`.
-    fn aggregated_roles(&self) -> Vec<Value> {
+    /// Adds the namespaced custom resources to the built-in role `view`. `edit` and `admin` get them only on request,
+    /// because a user who can create a parent uses the operator's permissions.
+    fn aggregated_roles(&self) -> Result<Vec<Value>, BoxError> {
         let specs = self.definitions.iter().map(|definition| &definition["spec"]);
         let specs: Vec<_> = specs.filter(|spec| spec["scope"] == "Namespaced").collect();
         if specs.is_empty() || self.options.omits_aggregated_roles {
-            return Vec::new();
+            return Ok(Vec::new());
         }
         let role = |level: &str, verbs: &[&str]| {
             let mut metadata = self.metadata(&format!("{}:{level}", self.shared_name()), "");
@@ -408,10 +411,19 @@ impl<'a> Printer<'a> {
             json!({"apiVersion": RBAC_VERSION, "kind": "ClusterRole", "metadata": metadata, "rules": rules})
         };
         // Kubernetes adds `view` to `edit`, and `edit` to `admin`.
-        vec![
-            role("view", &["get", "list", "watch"]),
-            role("edit", &["create", "update", "patch", "delete", "deletecollection"]),
-        ]
+        let mut roles = vec![role("view", &["get", "list", "watch"])];
+        if self.options.has_edit_role {
+            roles.push(role("edit", &["create", "update", "patch", "delete", "deletecollection"]));
+        } else {
+            writeln!(
+                std::io::stderr(),
+                "note: without {}, a namespace's editors and admins get no right to change the custom resources; \
+                 kubectl apply leaves an installed ClusterRole {}:edit, which grants it",
+                self.flag("edit-role"),
+                self.shared_name(),
+            )?;
+        }
+        Ok(roles)
     }
 
     /// Without Leases, two Pods would both reconcile, so there is never more than one.

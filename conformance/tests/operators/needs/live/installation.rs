@@ -38,6 +38,7 @@ fn readme_operator_runs_under_its_manifests() {
             image: Some("example.com/site:2".into()),
             scraper_namespace: Some("monitoring".into()),
             has_flow_schema: true,
+            has_edit_role: true,
             ..in_namespace(own)
         };
         install(&manifests(&operator, &options));
@@ -110,8 +111,9 @@ fn example_runs_under_the_manifests_that_its_command_prints() {
             assert!(code == Some(expected) && text.contains(&lease), "{text}");
         }
 
-        let (_, printed) =
-            run(&format!("manifests --namespace {own} --image app:2 --watch-namespace={flag} --sidecar-image side"));
+        let (_, printed) = run(&format!(
+            "manifests --namespace {own} --image app:2 --edit-role --watch-namespace={flag} --sidecar-image side"
+        ));
         install(&printed);
         eventually("the check to pass", || match run(&format!("check {account}")) {
             (Some(0), text) if text.contains(PASSES) => Ok(()),

@@ -9,7 +9,11 @@ use serde_json::Value;
 
 /// The declarations that allow `child`, if it is a role or a binding.
 pub(super) fn escalation_advice(resource: &Resource, child: &Value) -> Option<String> {
-    let mut needs = Vec::from_iter(child["roleRef"]["kind"].as_str().map(|it| format!(r#".needs::<{it}>(&["bind"])"#)));
+    let mut needs = Vec::new();
+    if let Some(kind) = child["roleRef"]["kind"].as_str() {
+        // Without the name, `bind` would also allow `cluster-admin`.
+        needs.push(format!(r#".need(Need::of::<{kind}>(&["bind"]).named({:?}))"#, text(&child["roleRef"]["name"])));
+    }
     for rule in items(&child["rules"]) {
         needs.extend(items(&rule["resources"]).iter().map(|name| declaration(text(name), rule)));
     }
@@ -30,5 +34,23 @@ fn declaration(resource: &str, rule: &Value) -> String {
     match resource.split_once('/') {
         Some((plural, name)) => format!(".need(Need::of::<{}>(&{verbs}).subresource({name:?}))", kind(plural)),
         None => format!(".needs::<{}>(&{verbs})", kind(resource)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn advice_for_a_binding_allows_only_its_role() {
+        let bindings = Resource::namespaced("rbac.authorization.k8s.io", "v1", "rolebindings", "RoleBinding");
+        for kind in ["Role", "ClusterRole"] {
+            let advice = escalation_advice(&bindings, &json!({"roleRef": {"kind": kind, "name": "view"}})).unwrap();
+            assert!(
+                advice.contains(&format!(r#"add `.need(Need::of::<{kind}>(&["bind"]).named("view"))`,"#)),
+                "{advice}"
+            );
+        }
     }
 }

@@ -3,7 +3,7 @@
 use super::*;
 use informer_tokio::connection::TokenSource;
 use k8s_openapi::api::core::v1::Secret;
-use k8s_openapi::api::rbac::v1::Role;
+use k8s_openapi::api::rbac::v1::{ClusterRole, Role, RoleBinding};
 
 static SITES: LazyLock<Sites> = LazyLock::new(|| Sites::new("refusals"));
 
@@ -118,6 +118,30 @@ fn child_role_names_the_needs_that_allow_it() {
     eventually("a warning", || log::count(r#"add `.needs::<Pod>(&["get"])`"#) > 0);
     install(&manifests(&operator.need(Need::of::<Pod>(&["get"])), &in_namespace("granting")));
     await_ready_with(&SITES, "granting/shop", "True");
+}
+
+#[test]
+#[ignore = "needs a live cluster and kubectl"]
+fn child_binding_names_a_need_that_allows_only_its_role() {
+    let operator = SITES.base().own_namespace().controller_with(SITES.spec(), |sites| {
+        sites.manages_kind::<RoleBinding>().reconcile(|site, cx| async move {
+            let name = site.key().name();
+            let binding = json!({
+                "apiVersion": "rbac.authorization.k8s.io/v1", "kind": "RoleBinding", "metadata": {"name": name},
+                "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": name},
+            });
+            cx.apply_child(&site, binding).await?;
+            Ok(End::complete())
+        })
+    });
+    let _replica = Checked::start(&operator, &install_in("binding", &operator));
+    CLUSTER.apply(&SITES.object("binding", "view")).unwrap();
+    await_ready_with(&SITES, "binding/view", r#".need(Need::of::<ClusterRole>(&[\"bind\"]).named(\"view\"))"#);
+    install(&manifests(&operator.need(Need::of::<ClusterRole>(&["bind"]).named("view")), &in_namespace("binding")));
+    await_ready_with(&SITES, "binding/view", "True");
+
+    CLUSTER.apply(&SITES.object("binding", "edit")).unwrap();
+    await_ready_with(&SITES, "binding/edit", "the operator can grant only what it holds");
 }
 
 #[test]

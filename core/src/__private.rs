@@ -103,7 +103,7 @@ pub mod controller {
 
 /// Decoding of objects.
 pub mod decode {
-    pub use crate::decode::codec::{decode_as_parents, filter_mut, value_bytes};
+    pub use crate::decode::codec::{decode_as_parents, filter_mut, keep_secret_values, secret_values, value_bytes};
     pub use crate::decode::filter::{Encoded, Filter};
     pub use crate::decode::job::fresh_objects;
     pub use crate::decode::parent::{

@@ -4,7 +4,8 @@ use super::filter::Filter;
 use super::managed_fields::{strip_json, strip_protobuf};
 use super::parent::{Misfits, Probe, decode_with};
 use crate::object::projection::Projection;
-use crate::object::{DecodeError, Object, Resource, Schema, repair_utf8};
+use crate::object::{DecodeError, Obj, Object, Resource, Schema, repair_utf8};
+use crate::redact::secrets::values_to_keep;
 use crate::wire::Accept;
 use alloc::borrow::Cow;
 use alloc::sync::Arc;
@@ -45,6 +46,18 @@ struct Options {
     keep_managed_fields: bool,
     /// Present if the objects are the parents of a `Reconciler`.
     parent_probe: Option<Probe>,
+    /// See [`keep_secret_values`].
+    keeps_secret_values: bool,
+}
+
+impl Options {
+    fn secret_values(&self, bytes: &[u8], is_protobuf: bool) -> Vec<u8> {
+        match self.schema {
+            _ if !self.keeps_secret_values => Vec::new(),
+            Some(schema) if is_protobuf => values_to_keep(schema.to_json(bytes).unwrap_or_default().as_bytes()),
+            Some(_) | None => values_to_keep(bytes),
+        }
+    }
 }
 
 impl<T> Clone for Codec<T> {
@@ -74,6 +87,7 @@ impl<T: Object> Codec<T> {
             value_bytes: T::VALUE_BYTES,
             keep_managed_fields: true,
             parent_probe: None,
+            keeps_secret_values: false,
         };
         Codec { resource, build: Arc::new(build), same: T::is_same, filter: None, options }
     }
@@ -166,6 +180,11 @@ impl<T> Codec<T> {
         (self.build)(stripped.as_deref().unwrap_or(json), None, &self.resource)
     }
 
+    /// What an item's [`Obj`] keeps for [`secret_values`].
+    pub(super) fn secret_values(&self, bytes: &[u8], is_protobuf: bool) -> Vec<u8> {
+        self.options.secret_values(bytes, is_protobuf)
+    }
+
     pub(crate) fn build_protobuf(&self, bytes: &[u8]) -> Result<T, DecodeError> {
         if self.options.schema.is_none() {
             return Err(DecodeError::new(
@@ -180,6 +199,16 @@ impl<T> Codec<T> {
 /// Makes `codec` read the status in JSON as `decode_parent` does. `probe` is that of `T`.
 pub fn decode_as_parents<T>(codec: &mut Codec<T>, probe: Probe) {
     codec.options.parent_probe = Some(probe);
+}
+
+/// If `codec` decodes Secrets, makes each object keep its [`secret_values`]. A user's type has no way to show them.
+pub fn keep_secret_values<T>(codec: &mut Codec<T>) {
+    codec.options.keeps_secret_values = codec.resource.group.is_empty() && codec.resource.plural == "secrets";
+}
+
+/// The JSON of a Secret with the values of `object`, to keep them out of messages. See [`keep_secret_values`].
+pub fn secret_values<T>(object: &Obj<T>) -> Option<&[u8]> {
+    Some(Obj::attachment(object)).filter(|json| !json.is_empty())
 }
 
 /// The projection that `codec` decodes, before any transform.

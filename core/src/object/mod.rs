@@ -274,7 +274,25 @@ impl<T> Obj<T> {
         hash: Option<ContentHash>,
         value: T,
     ) -> Self {
-        Obj(ThinArc::from_header_and_slice(value, &tail::write(maker, namespace, name, uid, version, hash)))
+        Obj(ThinArc::from_header_and_slice(value, &tail::write(maker, namespace, name, uid, version, hash, &[])))
+    }
+
+    /// Like [`made`](Self::made), with bytes that the library keeps beside the value.
+    pub(crate) fn with_attachment(
+        maker: u8,
+        (namespace, name): (&str, &str),
+        uid: UidRef<'_>,
+        version: &str,
+        hash: Option<ContentHash>,
+        attachment: &[u8],
+        value: T,
+    ) -> Self {
+        Obj(ThinArc::from_header_and_slice(value, &tail::write(maker, namespace, name, uid, version, hash, attachment)))
+    }
+
+    /// Empty unless the handle is from [`with_attachment`](Self::with_attachment).
+    pub(crate) fn attachment(this: &Self) -> &[u8] {
+        this.tail().attachment
     }
 
     /// Namespace and name.

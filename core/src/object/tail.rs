@@ -2,14 +2,14 @@
 //!
 //! ```text
 //! short   maker │ length of the key (2) │ key │ uid (16) │ version │ content hash (8)
-//! long    maker │ 0xffff                │ lengths of key and uid (4 + 4) │ key │ uid │ version │ content hash (8)
+//! long    maker │ 0xffff                │ three lengths (4 each) │ key │ uid │ attachment │ version │ content hash (8)
 //! ```
 //!
 //! The key comes first, so that a lookup usually reads one cache line.
 //!
 //! The short form covers what API servers send: a canonical UUID, and a key of two names of at most 253 bytes. The long
-//! form is for any other uid, or a key of 65,535 bytes or more. Nothing is truncated; a length that does not fit causes
-//! a panic. The version needs no length, because it is whatever remains before the hash.
+//! form is for any other uid, a key of 65,535 bytes or more, or an attachment. Nothing is truncated; a length that does not
+//! fit causes a panic. The version needs no length, because it is whatever remains before the hash.
 
 use super::content_hash::ContentHash;
 use super::identity::{KeyRef, UidRef, VersionRef};
@@ -30,7 +30,7 @@ pub(super) type Buffer = SmallVec<[u8; 256]>;
 ///
 /// # Panics
 ///
-/// If the key, or a uid that is not a UUID, is 4 GiB or longer.
+/// If the key, the attachment, or a uid that is not a UUID, is 4 GiB or longer.
 pub(super) fn write(
     maker: u8,
     namespace: &str,
@@ -38,6 +38,7 @@ pub(super) fn write(
     uid: UidRef<'_>,
     version: &str,
     hash: Option<ContentHash>,
+    attachment: &[u8],
 ) -> Buffer {
     let mut tail = Buffer::new();
     let slash = usize::from(!namespace.is_empty());
@@ -50,7 +51,7 @@ pub(super) fn write(
     };
     tail.push(maker);
     match (short, uid.as_uuid()) {
-        (Some(length), Some(uuid)) => {
+        (Some(length), Some(uuid)) if attachment.is_empty() => {
             tail.reserve_exact(2 + uuid.len() + key + version.len() + HASH_BYTES);
             tail.extend_from_slice(&length.to_le_bytes());
             push_key(&mut tail);
@@ -59,13 +60,14 @@ pub(super) fn write(
         (_, _) => {
             let mut printed = SmallVec::<[u8; 36]>::new();
             uid.print(|part| printed.extend_from_slice(part.as_bytes()));
-            let lengths = [key, printed.len()]
+            let lengths = [key, printed.len(), attachment.len()]
                 .map(|length| u32::try_from(length).expect("a key or uid must be shorter than 4 GiB").to_le_bytes());
-            tail.reserve_exact(2 + 8 + printed.len() + key + version.len() + HASH_BYTES);
+            tail.reserve_exact(2 + 12 + printed.len() + key + attachment.len() + version.len() + HASH_BYTES);
             tail.extend_from_slice(&LONG.to_le_bytes());
             tail.extend_from_slice(lengths.as_flattened());
             push_key(&mut tail);
             tail.extend_from_slice(&printed);
+            tail.extend_from_slice(attachment);
         }
     }
     tail.extend_from_slice(version.as_bytes());
@@ -83,6 +85,7 @@ pub(super) struct Tail<'a> {
     uid: Uid<'a>,
     pub(super) key: &'a [u8],
     pub(super) version: &'a [u8],
+    pub(super) attachment: &'a [u8],
 }
 
 #[derive(Clone, Copy)]
@@ -102,16 +105,18 @@ impl<'a> Tail<'a> {
         }
         let (key, rest) = rest.split_at(length.into());
         let (uuid, version) = rest.split_first_chunk::<16>().expect(WELL_FORMED);
-        Tail { uid: Uid::Uuid(uuid), key, version }
+        Tail { uid: Uid::Uuid(uuid), key, version, attachment: &[] }
     }
 
     #[cold]
     fn read_long(rest: &'a [u8]) -> Self {
         let (key, rest) = rest.split_first_chunk::<4>().expect(WELL_FORMED);
         let (uid, rest) = rest.split_first_chunk::<4>().expect(WELL_FORMED);
+        let (attachment, rest) = rest.split_first_chunk::<4>().expect(WELL_FORMED);
         let (key, rest) = rest.split_at(u32::from_le_bytes(*key) as usize);
-        let (uid, version) = rest.split_at(u32::from_le_bytes(*uid) as usize);
-        Tail { uid: Uid::Text(uid), key, version }
+        let (uid, rest) = rest.split_at(u32::from_le_bytes(*uid) as usize);
+        let (attachment, version) = rest.split_at(u32::from_le_bytes(*attachment) as usize);
+        Tail { uid: Uid::Text(uid), key, version, attachment }
     }
 
     pub(super) fn key(self) -> KeyRef<'a> {
@@ -143,7 +148,7 @@ mod tests {
     const UUID: &str = "0b6c1e4d-9a2f-4c53-8f0e-1d2c3b4a5968";
 
     fn round_trip(namespace: &str, name: &str, uid: &str, version: &str) -> usize {
-        let bytes = write(7, namespace, name, UidRef::of(uid), version, ContentHash::from_bits(9));
+        let bytes = write(7, namespace, name, UidRef::of(uid), version, ContentHash::from_bits(9), &[]);
         assert_eq!(content_hash(&bytes), ContentHash::from_bits(9));
         let tail = Tail::read(&bytes);
         assert_eq!(bytes[0], 7);
@@ -164,6 +169,14 @@ mod tests {
     }
 
     #[test]
+    fn attachment_leaves_the_identity_as_it_is() {
+        let bytes = write(0, "web", "a", UidRef::of(UUID), "12", None, b"more");
+        let tail = Tail::read(&bytes);
+        assert!(tail.key().is("web", "a") && tail.uid() == UidRef::of(UUID));
+        assert_eq!((tail.version().as_str(), tail.attachment), ("12", &b"more"[..]));
+    }
+
+    #[test]
     fn short_form_has_19_bytes_of_overhead() {
         let longest = "n".repeat(253);
         for (namespace, name) in [("", "a"), ("web", "a"), (longest.as_str(), longest.as_str())] {
@@ -176,7 +189,7 @@ mod tests {
         for length in [65_532, 65_533, 65_534, 70_000, 20 << 20] {
             let name = "n".repeat(length);
             let overhead = round_trip("w", &name, UUID, "1");
-            assert_eq!(overhead, if length + 2 < 65_535 { 19 } else { 3 + 8 + 36 }, "{length}");
+            assert_eq!(overhead, if length + 2 < 65_535 { 19 } else { 3 + 12 + 36 }, "{length}");
             round_trip("w", "n", &name, &name);
         }
     }

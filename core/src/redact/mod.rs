@@ -2,6 +2,8 @@
 //!
 //! serde and the API server quote the value that they reject. [`redact`] keeps the field and what was expected.
 
+mod passwords;
+mod percent;
 pub(crate) mod secrets;
 pub(crate) mod sources;
 
@@ -162,10 +164,24 @@ fn value_length(text: &str) -> usize {
     text.len()
 }
 
-/// Replaces the strings and numbers of `input`, also where they are escaped, or encoded or decoded as base64.
+/// Replaces the strings and numbers of `input`, also where they are escaped, percent-encoded, or encoded or decoded as
+/// base64.
 fn without_values(text: &str, input: &Value) -> String {
     let mut spellings = Vec::new();
     collect_spellings(input, &mut spellings);
+    let mut is_hidden = find_spellings(text, &spellings);
+    for decoded in percent::decodings(text) {
+        for (source, is_found) in decoded.sources.into_iter().zip(find_spellings(&decoded.text, &spellings)) {
+            if is_found {
+                is_hidden[source].fill(true);
+            }
+        }
+    }
+    without_hidden(text, &is_hidden)
+}
+
+/// For each byte of `text`, whether it is part of one of `spellings`.
+fn find_spellings(text: &str, spellings: &[String]) -> Vec<bool> {
     let mut is_hidden = alloc::vec![false; text.len()];
     for spelling in spellings.iter().map(|spelling| spelling.trim()).filter(|spelling| !spelling.is_empty()) {
         for (start, _) in text.match_indices(spelling) {
@@ -185,6 +201,11 @@ fn without_values(text: &str, input: &Value) -> String {
             is_hidden[kept].fill(true);
         }
     }
+    is_hidden
+}
+
+/// Replaces each run of hidden bytes.
+fn without_hidden(text: &str, is_hidden: &[bool]) -> String {
     let mut result = String::new();
     for (at, character) in text.char_indices() {
         if !is_hidden[at] {

@@ -1,55 +1,78 @@
 //! [`FetchedSecrets`]: removes the values of Secrets from text that a reconciler has written.
 
-use super::without_values;
+use super::{passwords, without_values};
+use alloc::collections::BTreeSet;
 use alloc::format;
-use alloc::string::String;
+use alloc::string::{String, ToString};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde::Deserialize;
-use serde_json::Value;
+use serde_json::{Map, Value, json};
 
 /// A shorter value, such as `1` or `on`, is a setting, and is in many messages by chance.
 const MIN_BYTES: usize = 4;
 
-/// The Secrets that one reconcile has read, as JSON.
-#[derive(Clone, Default)]
-pub struct FetchedSecrets(Vec<Arc<[u8]>>);
+/// Of a longer value, such as a Helm release, a cache keeps only the passwords a second time.
+const MAX_KEPT_BYTES: usize = 4096;
 
-/// The metadata would cost more to parse than the data.
+/// The Secrets and the lists of Secrets that one reconcile has read, as JSON.
+#[derive(Clone, Default)]
+pub struct FetchedSecrets(BTreeSet<Arc<[u8]>>);
+
+/// A Secret, or a list of them. The metadata would cost more to parse than the data.
 #[derive(Default, Deserialize)]
-struct Secret {
+#[serde(default)]
+struct Secrets {
     data: Value,
+    items: Option<Vec<Secrets>>,
+}
+
+/// The decoded values in the JSON of a Secret, or of a list of them.
+fn values(json: &[u8]) -> Vec<Vec<u8>> {
+    let Secrets { data, items } = serde_json::from_slice(json).unwrap_or_default();
+    let all_data = items.iter().flatten().map(|item| &item.data).chain([&data]);
+    let encoded = all_data.filter_map(Value::as_object).flat_map(Map::values).filter_map(Value::as_str);
+    encoded.filter_map(|text| STANDARD.decode(text).ok()).filter(|bytes| bytes.len() >= MIN_BYTES).collect()
+}
+
+/// Reduces the JSON of a Secret to what [`FetchedSecrets`] needs. The result is empty if that is nothing.
+pub(crate) fn values_to_keep(secret: &[u8]) -> Vec<u8> {
+    let mut data = Map::new();
+    for mut bytes in values(secret) {
+        if bytes.len() > MAX_KEPT_BYTES {
+            bytes = passwords::within(core::str::from_utf8(&bytes).unwrap_or_default()).join("\n").into();
+        }
+        if !bytes.is_empty() {
+            data.insert(data.len().to_string(), STANDARD.encode(bytes).into());
+        }
+    }
+    if data.is_empty() { Vec::new() } else { json!({"data": data}).to_string().into() }
 }
 
 impl FetchedSecrets {
-    /// Adds a Secret.
+    /// Adds a Secret, or a list of them.
     pub fn add(&mut self, json: &Arc<[u8]>) {
-        if !self.0.contains(json) {
-            self.0.push(Arc::clone(json));
-        }
+        self.0.insert(Arc::clone(json));
     }
 
-    /// Removes each value, each of its lines, and any part of it that `message` quotes, as a parser's error does.
+    /// Removes each value, each of its lines, the passwords within it, and any part of it that `message` quotes, as a
+    /// parser's error does. Also removes the password of any URL, which may be from a flag or a spec.
     pub fn redact(&self, message: &mut String) {
-        if self.0.is_empty() || message.is_empty() {
+        if message.is_empty() {
             return;
         }
         let mut pieces: Vec<String> = Vec::new();
-        for secret in &self.0 {
-            let Secret { data } = serde_json::from_slice(secret).unwrap_or_default();
-            let encoded = data.as_object().into_iter().flatten().filter_map(|(_, value)| value.as_str());
-            for bytes in encoded.filter_map(|text| STANDARD.decode(text).ok()).filter(|bytes| bytes.len() >= MIN_BYTES)
-            {
-                let value = String::from_utf8_lossy(&bytes);
-                let quoted = message.split(['"', '\'', '`', '\\']).filter(|part| value.contains(part));
-                pieces.extend(quoted.chain(value.lines()).map(String::from));
-                pieces.extend([format!("{bytes:?}"), STANDARD.encode(&bytes)]);
-            }
+        for bytes in self.0.iter().flat_map(|json| values(json)) {
+            let value = String::from_utf8_lossy(&bytes);
+            let quoted = message.split(['"', '\'', '`', '\\']).filter(|part| value.contains(part));
+            pieces.extend(quoted.chain(value.lines()).map(String::from));
+            pieces.extend(passwords::within(&value));
+            pieces.extend([format!("{bytes:?}"), STANDARD.encode(&bytes)]);
         }
         pieces.retain(|piece| piece.trim().len() >= MIN_BYTES);
-        *message = without_values(message, &pieces.into());
+        *message = passwords::without_url_passwords(&without_values(message, &pieces.into()));
     }
 
     /// Redacts the decode errors that an edit has put in status fields. Any other string stays, because it may have an id or
@@ -76,8 +99,6 @@ impl FetchedSecrets {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use alloc::string::ToString;
-    use serde_json::json;
 
     fn secrets() -> FetchedSecrets {
         let [password, config, flag] = ["hunter2\n", r#"{"port": "s3cr3t"}"#, "1"].map(|text| STANDARD.encode(text));
@@ -98,6 +119,92 @@ mod tests {
             let mut message = message.into();
             secrets().redact(&mut message);
             assert_eq!(message, expected);
+        }
+    }
+
+    fn holding(value: &str) -> Value {
+        json!({"data": {"a": STANDARD.encode(value)}})
+    }
+
+    fn redacted(received: &Value, message: &str) -> String {
+        let mut secrets = FetchedSecrets::default();
+        secrets.add(&received.to_string().as_bytes().into());
+        let mut message = message.into();
+        secrets.redact(&mut message);
+        message
+    }
+
+    #[test]
+    fn percent_encoded_value_is_removed() {
+        for encoded in ["p%40ss%2Fw%C3%B6rd%20%2B1", "p%40ss/w%c3%b6rd%20+1", "p%40ss%2Fw%C3%B6rd+%2B1"] {
+            let message = format!("100% sure: %FF login={encoded}&ssl=a%20b é%");
+            assert_eq!(redacted(&holding("p@ss/wörd +1"), &message), "100% sure: %FF login=<redacted>&ssl=a%20b é%");
+        }
+        assert_eq!(redacted(&holding("s3cr"), "app%3As3cr%40db"), "app%3A<redacted>%40db");
+    }
+
+    #[test]
+    fn password_within_a_value_is_removed_and_its_host_stays() {
+        for value in [
+            "postgres://app:s3!cr3t@primary:5432/shop",
+            "postgres://app:s3%21cr3t@primary:5432/shop",
+            "app:s3!cr3t@tcp(primary:3306)/shop",
+            "jdbc:postgresql://primary/shop?password=s3%21cr3t&ssl=true",
+            "host=primary password=s3!cr3t port=5432",
+            "host=primary password = 's3!cr3t'",
+            "Server=primary;Pwd=s3!cr3t;Encrypt=true",
+            "host: primary\napi_token: s3!cr3t\n",
+            r#"{"host":"primary","clientSecret":"s3!cr3t"}"#,
+        ] {
+            assert_eq!(redacted(&holding(value), "primary refuses s3!cr3t."), "primary refuses <redacted>.", "{value}");
+        }
+    }
+
+    #[test]
+    fn cache_keeps_short_values_and_the_passwords_in_long_ones() {
+        let kept = |value: &str| values(&values_to_keep(holding(value).to_string().as_bytes()));
+        let padding = "x".repeat(MAX_KEPT_BYTES);
+        assert_eq!(kept(&padding), [padding.as_bytes()]);
+        assert_eq!(kept(&format!("{padding}\ntoken: 'hunter2'")), [b"hunter2"]);
+        assert!(values_to_keep(holding(&padding.repeat(2)).to_string().as_bytes()).is_empty());
+    }
+
+    #[test]
+    fn values_of_a_list_are_removed() {
+        let list = json!({"items": [{}, holding("first-one"), holding("second-one")]});
+        assert_eq!(redacted(&list, "first-one, second-one"), "<redacted>, <redacted>");
+    }
+
+    #[test]
+    fn password_of_a_url_is_removed_without_a_secret() {
+        for (message, expected) in [
+            ("postgres://app:a@db is down: ask a@b", "postgres://app:<redacted>@db is down: ask a@b"),
+            ("redis://:p@ss/w#rd@db:6379/0", "redis://:<redacted>@db:6379/0"),
+            ("mysql://app@shop:1234@db", "mysql://app@shop:<redacted>@db"),
+            ("amqp://a:b@one,amqp://c:d@two", "amqp://a:<redacted>@one,amqp://c:<redacted>@two"),
+            ("mysql://db?user=a&password=b&ssl=1", "mysql://db?user=a&password=<redacted>&ssl=1"),
+            ("sqlserver://db:1433;Password=b", "sqlserver://db:1433;Password=<redacted>"),
+        ] {
+            let mut message = message.into();
+            for _ in 0..2 {
+                FetchedSecrets::default().redact(&mut message);
+                assert_eq!(message, expected);
+            }
+        }
+    }
+
+    #[test]
+    fn url_without_a_password_stays() {
+        for url in [
+            "https://db:8443/users/ann@example.com",
+            "https://db:8443?user=ann@example.com",
+            "http://[::1]:80/a@b",
+            "oci://registry/web:1@sha256:0a",
+            "ssh://git@host:22/repository@v1",
+            "postgres://app:@db/password?passwords=2",
+            r#"{"url":"http://db:80","owner":"ann@example.com"}"#,
+        ] {
+            assert_eq!(redacted(&Value::Null, url), url);
         }
     }
 

@@ -7,6 +7,7 @@ mod finalizers;
 mod follow_ups;
 mod foreign;
 mod histories;
+mod leaks;
 mod leftovers;
 pub(crate) mod log;
 mod losses;

@@ -87,14 +87,16 @@ impl<T> ItemDecoder<'_, T> {
     ) -> Result<Obj<T>, DecodeError> {
         let batch = &self.job.batch;
         let hash = Some(batch.content_hash(index, self.job.hash_seed));
+        let secret_values = codec.secret_values(raw.json, batch.is_protobuf(index));
         // The object is stored outside the closure, so that a panicking index function does not drop it while
         // unwinding. A second panic in that drop would abort the process.
         let mut built = None;
         let ran = self.guard.run(&mut || {
             let uid = UidRef::of(raw.uid);
             let value = if batch.is_protobuf(index) { codec.build_protobuf(raw.json) } else { codec.build(raw.json) };
+            let key = (raw.namespace, raw.name);
             let object =
-                value.map(|value| Obj::made(self.maker, raw.namespace, raw.name, uid, raw.version, hash, value));
+                value.map(|value| Obj::with_attachment(self.maker, key, uid, raw.version, hash, &secret_values, value));
             if let Ok(object) = built.insert(object) {
                 self.indexes.values(object, values);
             }

@@ -11,6 +11,7 @@
 use super::call::{Call, TooLarge, append};
 use super::operation::{Decoder, Operation};
 use super::plan_hook::{Interception, Next, PlanHook, PlannedCall};
+use super::refused::is_about_secrets;
 use super::report::{RequestReport, Written};
 use super::request::ApiRequest;
 use super::scope::RequestScope;
@@ -272,6 +273,7 @@ impl<R> Execution<R> {
                 Next::Return(replacement) => replacement,
             };
             let body = replacement.as_ref().unwrap_or(body);
+            self.report_secrets(body);
             let mut result = (self.decode)(&self.call.request, code, body);
             // The response to a delete can report a failure with the code 200.
             if let Err(Error::Api(error)) = &mut result
@@ -302,6 +304,14 @@ impl<R> Execution<R> {
         self.retries += 1;
         self.maybe_applied |= may_be_applied(&error.status);
         Ok(None)
+    }
+
+    fn report_secrets(&self, body: &[u8]) {
+        if !self.call.request.is_internal && is_about_secrets(&self.call.request) {
+            for scope in self.scopes.iter() {
+                scope.receives_secrets(body);
+            }
+        }
     }
 
     /// The plan that the call belongs to, even if it only reads.

@@ -74,8 +74,9 @@ impl<R> Operation<R> {
         move |body| decode(&request, 200, body)
     }
 
+    /// For a request of the library's own.
     pub(crate) fn undecoded(self) -> Operation<Vec<u8>> {
-        Operation { request: self.request, decode: UNDECODED }
+        Operation { request: ApiRequest { is_internal: true, ..self.request }, decode: UNDECODED }
     }
 
     /// The request.

@@ -84,7 +84,8 @@ fn causes(request: &ApiRequest, body: &[u8]) -> Option<String> {
 /// Goes by the path, because a raw request has no resource.
 pub(super) fn is_about_secrets(request: &ApiRequest) -> bool {
     let path = request.target.split('?').next().unwrap_or_default();
-    path.strip_prefix("/api/v1/namespaces/").is_some_and(|rest| rest.split('/').nth(1) == Some("secrets"))
+    path == "/api/v1/secrets"
+        || path.strip_prefix("/api/v1/namespaces/").is_some_and(|rest| rest.split('/').nth(1) == Some("secrets"))
 }
 
 /// The body of a request without the members that identify the Secret, which a message should keep.

@@ -33,6 +33,8 @@ pub struct ApiRequest {
     pub(crate) subresource: String,
     pub(crate) dry_run: bool,
     pub(crate) accept: &'static str,
+    /// The library reads the response, and not the caller of a client.
+    pub(crate) is_internal: bool,
 }
 
 impl ApiRequest {
@@ -126,6 +128,7 @@ impl ApiRequest {
             subresource: String::new(),
             dry_run: false,
             accept: JSON,
+            is_internal: false,
         }
     }
 

@@ -65,6 +65,9 @@ pub trait RequestScope: Send + Sync {
     fn skips_deletion_of(&self, _resource: &Resource, _key: KeyRef<'_>) -> bool {
         false
     }
+    /// Called with a response that gives the code in the scope a Secret, or a list of them.
+    #[doc(hidden)]
+    fn receives_secrets(&self, _body: &[u8]) {}
     /// Removes from the note of an Event what must not be published.
     #[doc(hidden)]
     fn redact(&self, _note: &mut String) {}

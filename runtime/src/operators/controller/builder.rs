@@ -182,6 +182,7 @@ impl<T: Object> ControllerBuilder<T> {
 
     /// Declares an informer for tracked reads.
     pub fn reads<U: Object>(mut self, informer: &InformerHandle<U>) -> Self {
+        informer.0.is_read.get_or_init(|| ());
         self.settings.add_reads(informer, ReadSource::new(informer));
         self
     }

@@ -2,6 +2,7 @@
 
 use crate::base::error::Error;
 use crate::base::sync::Arc;
+use crate::client::api::RequestScope;
 use crate::informers::cache::lister::{Index, Lister};
 use crate::informers::cache::store::SharedStore;
 use crate::informers::informer::{ForAdapters, InformerHandle};
@@ -11,6 +12,7 @@ use crate::operators::controller::source::{self, Attached};
 use crate::operators::controller::source_context::{SourceContext, no_indexes};
 use crate::operators::reconcile::read_source::ReadSource;
 use informer_core::__private::controller::{Query, index_values};
+use informer_core::__private::decode::secret_values;
 use informer_core::listener::{Cause, Notification};
 use informer_core::lister::Objects;
 use informer_core::queue::Priority;
@@ -25,6 +27,10 @@ impl<T> Context<T> {
     ///
     /// A failed reconcile adds to the key's reads, and they are freed when the key has no object. An object that the informer's own
     /// selector excludes counts as missing.
+    ///
+    /// The values of a Secret are removed from this reconcile's errors, conditions and Events, whatever the type `K`. For that,
+    /// an informer of Secrets keeps a copy of each value of up to 4 KiB, and of the passwords in a longer one, also if a
+    /// transform drops them. It has no copy of a Secret that it cached before `Controller::reads`, or from saved state.
     ///
     /// # Errors
     ///
@@ -84,8 +90,14 @@ impl<T> Context<T> {
     }
 
     /// Records the versions of all objects that the reconciler receives. A change of one explains a changed child.
+    /// The values of Secrets among them are kept out of messages.
     fn record_inputs<K>(&self, objects: &[Obj<K>]) {
         let Some(scope) = &self.scope else { return };
+        for object in objects {
+            if let Some(values) = secret_values(object) {
+                scope.receives_secrets(values);
+            }
+        }
         let Some(memory) = scope.state().and_then(|state| state.known_memory(&scope.run.key)) else { return };
         let mut run = scope.run.machine.lock();
         let memory = memory.lock();

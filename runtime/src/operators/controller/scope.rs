@@ -208,6 +208,13 @@ impl RequestScope for ReconcileScope {
         }
     }
 
+    fn receives_secrets(&self, body: &[u8]) {
+        // A task can keep the client, and would collect Secrets without end.
+        if !self.run.has_ended() {
+            self.run.traffic.lock().secrets.add(&body.into());
+        }
+    }
+
     fn redact(&self, message: &mut String) {
         self.run.traffic.lock().secrets.redact(message);
     }

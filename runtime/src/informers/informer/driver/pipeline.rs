@@ -22,7 +22,9 @@ use crate::informers::informer::decode_pool::{KeptThreads, Weight};
 use crate::informers::informer::machine::Machine;
 use crate::informers::informer::reclaim::Reclaimer;
 use crate::informers::informer::{InformerSpec, Inner};
-use informer_core::__private::decode::{Filter, decode_as_parents, filter_mut, fresh_objects, value_bytes};
+use informer_core::__private::decode::{
+    Filter, decode_as_parents, filter_mut, fresh_objects, keep_secret_values, value_bytes,
+};
 use informer_core::__private::informer::Fed;
 use informer_core::__private::informer::{AnyMachine, ControlInput, changes_namespaces, left_out};
 use informer_core::__private::projection::decode_unchanged_again;
@@ -236,6 +238,9 @@ impl<T: Send + Sync + 'static> Pipeline<T> {
         // A controller can make these objects its parents after the informer has started.
         if let Some(find_misfit) = self.inner.parent_probe.get() {
             decode_as_parents(&mut self.codec, *find_misfit);
+        }
+        if self.inner.is_read.get().is_some() {
+            keep_secret_values(&mut self.codec);
         }
         job.hash_for(&self.codec);
         if self.distrusts_preloaded && !self.machine.untyped().has_synced() {

@@ -153,8 +153,8 @@ pub mod leader {
 #[cfg(feature = "operator")]
 pub mod needs {
     pub use crate::operator::needs::{
-        Access, ControllerUse, Differences, ExpectedVersion, Findings, KindUse, Needs, Permission, PolicyRule, Reason,
-        RulesReview, Served, Severity, StatusUse, Suspect, Usage, mark_release, roles,
+        Access, ControllerUse, Differences, ExpectedVersion, Findings, KindUse, Needs, Permission, PolicyRule,
+        RELEASE_PREFIX, Reason, RulesReview, Served, Severity, StatusUse, Suspect, Usage, mark_release, roles,
     };
 }
 

@@ -18,6 +18,7 @@ const NO_ERRORS: [&str; 0] = [];
 // The parts by which the manual's recipes are found.
 const APPLY_SERVER: &str = "until old=";
 const APPLY_REST: &str = "--server-side -f all.yaml &&";
+const ALLOW_DELETION: &str = "kubectl annotate crd queues.example.com informer-allow-deletion=true";
 const REMOVE_OPERATOR: &str = "site:1 | kubectl delete";
 const NEW_CERTIFICATE: &str = "openssl req";
 const STORE_CERTIFICATE: &str = "create secret tls";
@@ -134,7 +135,7 @@ fn kubectl_and_cert_manager_fail_no_write_from_an_upgrade_to_a_retired_version()
     site.run("kubectl delete queues --all --all-namespaces");
     assert_eq!(site.run("kubectl get queues.v1.example.com --all-namespaces -o name"), "");
     site.follow(REMOVE_OPERATOR);
-    site.run("kubectl delete crd queues.example.com");
+    site.follow("informer-allow-deletion=true &&");
     site.remove_webhooks();
 }
 
@@ -185,6 +186,7 @@ fn rescue_ends_a_deletion_that_hangs_without_the_operator_and_its_converter() {
     assert!(!site.run("operator check").contains("no ready Pod"));
     site.follow(REMOVE_OPERATOR);
     site.wait_for("[ $(kubectl get pods -n ops -o name | wc -l) = 2 ]");
+    site.run(ALLOW_DELETION);
     site.run("kubectl delete --ignore-not-found --wait=false -f all.yaml; kubectl delete secrets -n ops --all");
     site.wait_for("[ $(kubectl get pods -n ops -o name | wc -l) = 0 ]");
     assert!(site.run("operator check").contains("ops/queue-operator-webhooks has no ready Pod"));

@@ -40,7 +40,9 @@ fn kubeconfig_of(cluster: &Cluster, account: &str) -> PathBuf {
 
 fn apply_manifests(cluster: &Cluster, program: &str) {
     for object in print(program, "manifests --namespace default --image i").unwrap() {
-        if object["apiVersion"] != "cert-manager.io/v1" && object["kind"] != "Deployment" {
+        // Without its binding, the CRD's policy lets a test delete the CRD, or apply a lower release.
+        let is_unwanted = object["kind"] == "Deployment" || object["kind"] == "ValidatingAdmissionPolicyBinding";
+        if object["apiVersion"] != "cert-manager.io/v1" && !is_unwanted {
             cluster.apply(&object.to_string()).unwrap();
         }
     }

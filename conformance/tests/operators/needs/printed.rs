@@ -16,13 +16,42 @@ fn with_image(image: &str) -> ManifestOptions {
 fn files_in_examples_deploy_are_the_printed_manifests() {
     let files = concat!(
         include_str!("../../../../examples/deploy/crd.yaml"),
+        include_str!("../../../../examples/deploy/crd-policy.yaml"),
         include_str!("../../../../examples/deploy/rbac.yaml"),
         include_str!("../../../../examples/deploy/operator.yaml"),
     );
     let options = with_image("registry.example.com/app-operator:0.2.0");
     let printed = manifests(&tasks::operator(Release::new(None)), &options);
-    assert!(printed == files, "put this into the three files in examples/deploy:\n{printed}");
+    assert!(printed == files, "put this into the four files in examples/deploy:\n{printed}");
     assert_eq!(manifests(&threads::operator(Release::new(None)), &options), printed);
+}
+
+#[test]
+fn crds_are_annotated_in_both_commands_and_only_manifests_with_them_has_their_policies() {
+    let operator = Sites::new("first").operator().crd(Sites::new("second").crd());
+    let objects = parse(&manifests(&operator, &in_namespace("ops")));
+    assert_eq!(objects[..2], parse(&informer_runtime::__private::crds(&operator).unwrap()));
+    let annotations = json!({
+        "helm.sh/resource-policy": "keep", "kustomize.toolkit.fluxcd.io/prune": "disabled",
+        "argocd.argoproj.io/sync-options": "Prune=false,Delete=false",
+    });
+    assert!(objects[..6].iter().all(|object| object["metadata"]["annotations"] == annotations), "{objects:?}");
+    for (policy, crd) in [(&objects[2], "sites.first.example.com"), (&objects[4], "sites.second.example.com")] {
+        assert_eq!(policy["metadata"]["name"], format!("protect.{crd}"));
+        assert_eq!(policy["spec"]["matchConstraints"]["resourceRules"][0]["resourceNames"], json!([crd]));
+    }
+    let without = manifests(&operator, &ManifestOptions { omits_definitions: true, ..in_namespace("ops") });
+    assert_eq!(parse(&without), objects[6..]);
+}
+
+#[test]
+fn simulator_takes_the_manifests() {
+    let cluster = Cluster::simulated().unwrap();
+    let options = ManifestOptions { namespace: Some("default".into()), ..with_image("i") };
+    cluster.apply(&manifests(&Sites::new("printed").operator(), &options)).unwrap();
+    for resource in ["validatingadmissionpolicies", "validatingadmissionpolicybindings"] {
+        assert!(cluster.get(resource, "protect.sites.printed.example.com").unwrap().is_some());
+    }
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! [`Namespace`]: one test's part of the node.
 
 use crate::one_way::crd;
-use informer_runtime::__private::{ManifestOptions, manifests};
+use informer_runtime::__private::{ManifestOptions, crds, manifests};
 use informer_tokio::prelude::*;
 use serde_json::{Value, json};
 use std::io::Write;
@@ -74,10 +74,15 @@ impl Namespace {
         self.start(operator)
     }
 
-    /// Applies an operator's printed CRDs, ServiceAccount and roles.
+    /// Applies an operator's printed CRDs, ServiceAccount and roles. The policies are left out, so that any release can
+    /// follow any other.
     pub(super) fn install(&self, operator: &Operator) {
-        let options = ManifestOptions { namespace: Some(self.name.clone()), ..ManifestOptions::default() };
-        self.apply(manifests(operator, &options).unwrap());
+        let options = ManifestOptions {
+            namespace: Some(self.name.clone()),
+            omits_definitions: true,
+            ..ManifestOptions::default()
+        };
+        self.apply(crds(operator).unwrap() + &manifests(operator, &options).unwrap());
         wait_for("the CRD", || self.try_kubectl("get dbs", ""));
     }
 

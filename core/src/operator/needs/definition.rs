@@ -16,7 +16,7 @@ use serde_json::Value;
 const IMPLICIT: [&str; 3] = ["apiVersion", "kind", "metadata"];
 
 /// Precedes the operator's name and version in a schema's description. The server does not publish a CRD's annotations.
-const RELEASE_PREFIX: &str = "Defined by the operator ";
+pub const RELEASE_PREFIX: &str = "Defined by the operator ";
 
 /// Names the release in each schema of `definition`. It is a stored format; see `docs/stored-formats.md`.
 pub fn mark_release(definition: &mut Value, operator: &str, version: &str) {

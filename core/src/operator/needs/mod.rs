@@ -17,7 +17,7 @@ mod roles;
 mod tests;
 
 pub use declarations::{ControllerUse, StatusUse};
-pub use definition::{Differences, ExpectedVersion, Served, mark_release};
+pub use definition::{Differences, ExpectedVersion, RELEASE_PREFIX, Served, mark_release};
 pub use denials::{Suspect, Usage};
 pub use need::{KindUse, Need};
 pub use permission::{Access, Permission, RulesReview};

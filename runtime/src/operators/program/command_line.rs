@@ -71,12 +71,14 @@ pub(super) fn command(own: &Command) -> Command {
     let policy = option("operator-network-policy", "NAMESPACE");
     let edit_role = flag("operator-edit-role").conflicts_with("operator-no-aggregated-roles");
     let manifests = Command::new("manifests")
-        .about("Print the CRDs, the ServiceAccount and its roles, and with an image the Deployment")
+        .about("Print the CRDs with their policies, the ServiceAccount and its roles, and with an image the Deployment")
         .arg(option("operator-namespace", "NAME").help("The namespace that the operator runs in"))
         .arg(option("operator-image", "IMAGE").help("Add a Deployment of this image"))
         .arg(flag("operator-no-crds").help("Leave out the CRDs, to roll back or uninstall"))
         .arg(flag("operator-no-run-as-user").help("Leave the user id to the platform, as OpenShift requires"))
-        .arg(flag("operator-no-aggregated-roles").help("Do not let every namespace's viewers read the custom resources"))
+        .arg(
+            flag("operator-no-aggregated-roles").help("Do not let every namespace's viewers read the custom resources"),
+        )
         .arg(edit_role.help("Let every namespace's editors change the custom resources, and so use the operator"))
         .arg(flag("operator-prometheus").help("Add a PodMonitor and a PrometheusRule with the alerts"))
         .arg(label.help("Give both a label by which your Prometheus selects them. Can be repeated"))

@@ -3,7 +3,7 @@
 use super::alerts::{self, Component, Target};
 use super::flag_names::FlagNames;
 use super::webhooks::{Installation, WEBHOOK_PORT, server_name};
-use super::{AnyOperator, Program, policies, yaml};
+use super::{AnyOperator, Program, policies, protection, yaml};
 use crate::base::guard;
 use crate::client::config::Config;
 use crate::informers::informer::namespaces::checked_names;
@@ -48,7 +48,7 @@ pub struct ManifestOptions {
     pub image: Option<String>,
     /// Prints only the operator's Roles and ClusterRole.
     pub only_rules: bool,
-    /// Leaves out the CRDs.
+    /// Leaves out the CRDs, and the policies that protect them.
     pub omits_definitions: bool,
     /// The arguments of the container, except for its address.
     pub arguments: Vec<String>,
@@ -145,7 +145,15 @@ pub fn crds_with<O: AnyOperator>(operator: &O, options: &ManifestOptions) -> Res
     if let Some(webhooks) = &program.webhooks {
         definitions = webhooks.definitions(&Installation::new(program, options, definitions)?)?;
     }
-    Ok(yaml::documents(&program.with_release_mark(definitions))?)
+    Ok(yaml::documents(&kept(program.with_release_mark(definitions)))?)
+}
+
+/// The CRDs with the annotations that stop deployers from deleting them.
+fn kept(mut definitions: Vec<Value>) -> Vec<Value> {
+    for definition in &mut definitions {
+        protection::keep(definition);
+    }
+    definitions
 }
 
 /// The ServiceAccount `name` of the webhooks, with the roles for their needs in the `watched` namespaces.
@@ -244,7 +252,10 @@ impl<'a> Printer<'a> {
             return Err(self.missing_namespace(reason));
         }
         if !self.options.omits_definitions {
-            objects.extend_from_slice(&self.definitions);
+            objects.extend(kept(self.definitions.clone()));
+            for crd in self.definitions.iter().filter_map(|definition| definition["metadata"]["name"].as_str()) {
+                objects.extend(protection::policy(crd, &self.name, &self.labels()));
+            }
         }
         objects.extend(self.account(&roles));
         objects.extend(self.aggregated_roles()?);

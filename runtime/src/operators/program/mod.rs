@@ -28,6 +28,8 @@ mod own_flags;
 #[cfg(feature = "main")]
 mod policies;
 #[cfg(feature = "main")]
+mod protection;
+#[cfg(feature = "main")]
 mod webhooks;
 #[cfg(feature = "main")]
 mod yaml;

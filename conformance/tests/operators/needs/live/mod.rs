@@ -4,6 +4,7 @@
 mod definitions;
 mod installation;
 mod permissions;
+mod protection;
 mod refusals;
 mod rivals;
 
@@ -28,14 +29,19 @@ static CLUSTER: LazyLock<Cluster> = LazyLock::new(|| {
 /// Runs kubectl as the administrator. `command` is split at its spaces.
 #[track_caller]
 fn kubectl(command: &str, input: &str) -> String {
+    try_kubectl(command, input).unwrap_or_else(|error| panic!("kubectl {command}: {error}"))
+}
+
+/// Like [`kubectl`]. After a failure it returns standard error.
+fn try_kubectl(command: &str, input: &str) -> Result<String, String> {
     let mut kubectl = Command::new("kubectl");
     kubectl.arg("--kubeconfig").arg(CLUSTER.kubeconfig().unwrap()).args(command.split(' '));
     kubectl.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut child = kubectl.spawn().expect("kubectl is not in PATH");
     child.stdin.take().unwrap().write_all(input.as_bytes()).unwrap();
     let output = child.wait_with_output().unwrap();
-    assert!(output.status.success(), "kubectl {command}: {}", String::from_utf8_lossy(&output.stderr));
-    String::from_utf8(output.stdout).unwrap()
+    let [stdout, stderr] = [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).unwrap());
+    if output.status.success() { Ok(stdout) } else { Err(stderr) }
 }
 
 #[track_caller]

@@ -1,0 +1,139 @@
+//! Protects the printed CRDs. Deleting a CRD deletes all of its objects, and an older CRD drops their newer fields.
+//!
+//! | Against | Printed |
+//! |---|---|
+//! | Pruning and uninstalling by Helm, Argo CD and Flux | Annotations |
+//! | Any deletion, and a CRD of a lower release | A ValidatingAdmissionPolicy and its binding |
+//!
+//! Each CRD has its own policy, which names no version. So installations share it as they share the CRD, and the
+//! manifests of a release that lacks some CRD leave its policy alone. The names are in `docs/stored-formats.md`.
+
+use informer_core::__private::needs::RELEASE_PREFIX;
+use serde_json::{Value, json};
+
+/// With the value `true`, this annotation of a CRD allows its deletion.
+const ALLOW_DELETION: &str = "informer-allow-deletion";
+
+/// This annotation of a CRD has the one lower release that may replace it.
+const ALLOW_RELEASE: &str = "informer-allow-release";
+
+const API_VERSION: &str = "admissionregistration.k8s.io/v1";
+
+const ARGO_OPTIONS: &str = "argocd.argoproj.io/sync-options";
+
+/// Adds the annotations that stop deployers from deleting `object`. A setting that the object has stays.
+pub(super) fn keep(object: &mut Value) {
+    let annotations = &mut object["metadata"]["annotations"];
+    for (name, value) in [("helm.sh/resource-policy", "keep"), ("kustomize.toolkit.fluxcd.io/prune", "disabled")] {
+        if annotations[name].is_null() {
+            annotations[name] = value.into();
+        }
+    }
+
+    let stated = annotations[ARGO_OPTIONS].as_str().unwrap_or_default();
+    let mut options = Vec::from_iter(stated.split_terminator(',').map(String::from));
+    for name in ["Prune=", "Delete="] {
+        if !options.iter().any(|option| option.trim_start().starts_with(name)) {
+            options.push(format!("{name}false"));
+        }
+    }
+    annotations[ARGO_OPTIONS] = options.join(",").into();
+}
+
+/// The policy of the CRD `crd`, and its binding. They must follow the CRD in the output, because `kubectl delete -f`
+/// deletes in that order, and no policy can protect a policy.
+pub(super) fn policy(crd: &str, operator: &str, labels: &Value) -> [Value; 2] {
+    let name = format!("protect.{crd}");
+    let rule = json!({
+        "apiGroups": ["apiextensions.k8s.io"], "apiVersions": ["*"], "resources": ["customresourcedefinitions"],
+        "resourceNames": [crd], "operations": ["UPDATE", "DELETE"],
+    });
+    let variables = [
+        ("installed", release_of("oldObject", operator)),
+        ("applied", format!("object == null ? '' : {}", release_of("object", operator))),
+    ];
+    let mut validations = [no_deletion(crd), no_lower_release(crd)];
+    for validation in &mut validations {
+        // After the default, `Invalid`, a forced apply would try to delete the CRD and create it again.
+        validation["reason"] = "Forbidden".into();
+    }
+    let policy = json!({
+        // A fault in an expression must not block an upgrade.
+        "failurePolicy": "Ignore",
+        "matchConstraints": {"resourceRules": [rule]},
+        "variables": variables.map(|(name, expression)| json!({"name": name, "expression": expression})),
+        "validations": validations,
+    });
+    let binding = json!({"policyName": name, "validationActions": ["Deny"]});
+
+    [("ValidatingAdmissionPolicy", policy), ("ValidatingAdmissionPolicyBinding", binding)].map(|(kind, spec)| {
+        let metadata = json!({"name": name, "labels": labels});
+        let mut object = json!({"apiVersion": API_VERSION, "kind": kind, "metadata": metadata, "spec": spec});
+        keep(&mut object);
+        object
+    })
+}
+
+fn no_deletion(crd: &str) -> Value {
+    let message = format!(
+        "deleting this CRD deletes all of its objects and their children; to allow that, run \
+         `kubectl annotate --overwrite crd {crd} {ALLOW_DELETION}=true`. If you are deleting the operator's \
+         manifests, this policy goes with them, and a second attempt deletes the CRD"
+    );
+    let is_allowed = is_annotated("oldObject", ALLOW_DELETION, "'true'");
+    json!({"expression": format!("request.operation != 'DELETE' || {is_allowed}"), "message": message})
+}
+
+/// Orders releases as the check of a replica does. A CRD without a release, or with a commit hash, is never lower.
+fn no_lower_release(crd: &str) -> Value {
+    // Without its trailing zeros, 1.2.0 is not above 1.2.
+    let is_no_lower =
+        format!("{} >= {}.find('^.*[1-9]')", sort_key("variables.applied"), sort_key("variables.installed"));
+    // A deployer may bring the annotation with the CRD, or replace the annotations that the CRD has.
+    let is_allowed = ["oldObject", "object"].map(|crd| is_annotated(crd, ALLOW_RELEASE, "variables.applied"));
+    let message = format!(
+        "'the CRD of release ' + variables.applied + ' drops the newer fields of release ' + variables.installed + \
+         ' from every object; leave out the CRDs to roll back, or to allow it, run \
+         `kubectl annotate --overwrite crd {crd} {ALLOW_RELEASE}=' + variables.applied + '`'"
+    );
+    json!({
+        "expression": format!("variables.applied == '' || {is_no_lower} || {}", is_allowed.join(" || ")),
+        "messageExpression": message,
+    })
+}
+
+/// CEL for the version of `operator` that the schemas of `crd` name. It is empty unless that is made of numbers.
+fn release_of(crd: &str, operator: &str) -> String {
+    let description = "v.schema.openAPIV3Schema.description";
+    let descriptions = format!("{crd}.spec.versions.filter(v, has({description})).map(v, string({description}))");
+    let mark = format!("{RELEASE_PREFIX}{} v*[0-9]+([.][0-9]+)*([-+][!-~]*)?", operator.replace('.', "[.]"));
+    format!(r"{descriptions}.join('\n').find('(?m)^{mark}$').find('[^ ]*$')")
+}
+
+/// CEL for a string that sorts like `version`: its numbers, each padded to the 20 digits of a `u64`.
+fn sort_key(version: &str) -> String {
+    let zeros = "0".repeat(20);
+    format!("{version}.find('[0-9.]+').findAll('[0-9]+').map(n, '{zeros}'.substring(size(n)) + n).join()")
+}
+
+/// CEL that is true if the annotation `name` of `crd` equals the expression `value`.
+fn is_annotated(crd: &str, name: &str, value: &str) -> String {
+    format!("{crd}.metadata.?annotations[?'{name}'].orValue('') == {value}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn keep_adds_to_the_settings_of_a_crd() {
+        let own = json!({ARGO_OPTIONS: "ServerSideApply=true, Prune=confirm", "kustomize.toolkit.fluxcd.io/prune": "enabled"});
+        let mut crd = json!({"metadata": {"annotations": own}});
+        keep(&mut crd);
+        let expected = json!({
+            ARGO_OPTIONS: "ServerSideApply=true, Prune=confirm,Delete=false",
+            "helm.sh/resource-policy": "keep", "kustomize.toolkit.fluxcd.io/prune": "enabled",
+        });
+        assert_eq!(crd["metadata"]["annotations"], expected);
+    }
+}

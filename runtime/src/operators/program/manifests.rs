@@ -3,7 +3,7 @@
 use super::alerts::{self, Component, Target};
 use super::flag_names::FlagNames;
 use super::webhooks::{Installation, WEBHOOK_PORT, server_name};
-use super::{AnyOperator, Program, policies, yaml};
+use super::{AnyOperator, Program, policies, protection, yaml};
 use crate::base::guard;
 use crate::client::config::Config;
 use crate::informers::informer::namespaces::checked_names;
@@ -48,7 +48,7 @@ pub struct ManifestOptions {
     pub image: Option<String>,
     /// Prints only the operator's Roles and ClusterRole.
     pub only_rules: bool,
-    /// Leaves out the CRDs.
+    /// Leaves out the CRDs, and the policies that protect them.
     pub omits_definitions: bool,
     /// The arguments of the container, except for its address.
     pub arguments: Vec<String>,
@@ -60,8 +60,10 @@ pub struct ManifestOptions {
     pub log_filter: Option<String>,
     /// Leaves out `runAsUser`.
     pub omits_user: bool,
-    /// Leaves out the roles that extend `view` and `edit`.
+    /// Leaves out the role that extends `view`.
     pub omits_aggregated_roles: bool,
+    /// Adds the role that extends `edit` and `admin`.
+    pub has_edit_role: bool,
     /// The content of the file of `--webhook-ca`.
     pub webhook_ca: Option<Vec<u8>>,
     /// Adds a PodDisruptionBudget for the webhook server.
@@ -143,7 +145,15 @@ pub fn crds_with<O: AnyOperator>(operator: &O, options: &ManifestOptions) -> Res
     if let Some(webhooks) = &program.webhooks {
         definitions = webhooks.definitions(&Installation::new(program, options, definitions)?)?;
     }
-    Ok(yaml::documents(&program.with_release_mark(definitions))?)
+    Ok(yaml::documents(&kept(program.with_release_mark(definitions)))?)
+}
+
+/// The CRDs with the annotations that stop deployers from deleting them.
+fn kept(mut definitions: Vec<Value>) -> Vec<Value> {
+    for definition in &mut definitions {
+        protection::keep(definition);
+    }
+    definitions
 }
 
 /// The ServiceAccount `name` of the webhooks, with the roles for their needs in the `watched` namespaces.
@@ -242,10 +252,13 @@ impl<'a> Printer<'a> {
             return Err(self.missing_namespace(reason));
         }
         if !self.options.omits_definitions {
-            objects.extend_from_slice(&self.definitions);
+            objects.extend(kept(self.definitions.clone()));
+            for crd in self.definitions.iter().filter_map(|definition| definition["metadata"]["name"].as_str()) {
+                objects.extend(protection::policy(crd, &self.name, &self.labels()));
+            }
         }
         objects.extend(self.account(&roles));
-        objects.extend(self.aggregated_roles());
+        objects.extend(self.aggregated_roles()?);
         let lease_namespaces = manager.lease_namespaces();
         objects.extend(self.options.image.as_ref().map(|image| self.deployment(image, !lease_namespaces.is_empty())));
         if let Some(scraper) = &self.options.scraper_namespace {
@@ -392,12 +405,13 @@ impl<'a> Printer<'a> {
         })
     }
 
-    /// Adds the namespaced custom resources to the built-in roles `view`, and `edit` and `admin`.
-    fn aggregated_roles(&self) -> Vec<Value> {
+    /// Adds the namespaced custom resources to the built-in role `view`. `edit` and `admin` get them only on request,
+    /// because a user who can create a parent uses the operator's permissions.
+    fn aggregated_roles(&self) -> Result<Vec<Value>, BoxError> {
         let specs = self.definitions.iter().map(|definition| &definition["spec"]);
         let specs: Vec<_> = specs.filter(|spec| spec["scope"] == "Namespaced").collect();
         if specs.is_empty() || self.options.omits_aggregated_roles {
-            return Vec::new();
+            return Ok(Vec::new());
         }
         let role = |level: &str, verbs: &[&str]| {
             let mut metadata = self.metadata(&format!("{}:{level}", self.shared_name()), "");
@@ -408,10 +422,19 @@ impl<'a> Printer<'a> {
             json!({"apiVersion": RBAC_VERSION, "kind": "ClusterRole", "metadata": metadata, "rules": rules})
         };
         // Kubernetes adds `view` to `edit`, and `edit` to `admin`.
-        vec![
-            role("view", &["get", "list", "watch"]),
-            role("edit", &["create", "update", "patch", "delete", "deletecollection"]),
-        ]
+        let mut roles = vec![role("view", &["get", "list", "watch"])];
+        if self.options.has_edit_role {
+            roles.push(role("edit", &["create", "update", "patch", "delete", "deletecollection"]));
+        } else {
+            writeln!(
+                std::io::stderr(),
+                "note: without {}, a namespace's editors and admins get no right to change the custom resources; \
+                 kubectl apply leaves an installed ClusterRole {}:edit, which grants it",
+                self.flag("edit-role"),
+                self.shared_name(),
+            )?;
+        }
+        Ok(roles)
     }
 
     /// Without Leases, two Pods would both reconcile, so there is never more than one.

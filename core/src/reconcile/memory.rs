@@ -15,14 +15,17 @@ use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-/// Bounds the deleted children that are kept for a parent whose reconciler does not prune.
-const MAX_DELETED: usize = 32;
+/// How many deleted children are kept beyond the most that one reconcile has used. It bounds the memory of a standby,
+/// and of a parent whose reconciler does not prune.
+const SPARE_DELETED: usize = 32;
 
 /// What earlier reconciles of one key have found out.
 #[derive(Default)]
 pub struct ParentMemory {
     /// Sorted by kind and key.
     children: Vec<ChildRecord>,
+    /// The most children that one reconcile has used. All of them can be deleted before the next.
+    most_used: usize,
     /// The children with data that the parent has had, in case an edit removes the annotations that record them.
     pub(super) created: CreatedChildren,
     pub(super) status: StatusMemory,
@@ -107,9 +110,16 @@ impl ParentMemory {
 
     /// Keeps the last state of a deleted child, so that a new one gets its released values.
     pub fn child_deleted(&mut self, id: &ChildRef, object: Box<dyn Cached>) {
-        if self.children.iter().filter(|child| child.deleted.is_some()).count() < MAX_DELETED {
+        self.count_used();
+        if self.children.iter().filter(|child| child.deleted.is_some()).count() < self.most_used + SPARE_DELETED {
             self.child(id).deleted = Some(object);
         }
+    }
+
+    /// A deletion marks its record as used too, and must not raise its own bound.
+    fn count_used(&mut self) {
+        let used = self.children.iter().filter(|child| child.is_used && child.deleted.is_none());
+        self.most_used = self.most_used.max(used.count());
     }
 
     /// Records that a child no longer passes the filter of its cache.
@@ -120,6 +130,7 @@ impl ParentMemory {
     /// Records the end of a reconcile, and forgets the children that are gone.
     pub fn finished(&mut self, verdict: &Verdict, is_cached: impl Fn(&ChildRef) -> bool) {
         self.has_succeeded |= describe_failure(verdict).is_none();
+        self.count_used();
         self.children.retain_mut(|child| {
             let was_used = core::mem::take(&mut child.is_used);
             was_used || child.outlasts_object() || is_cached(&child.id)
@@ -275,5 +286,57 @@ impl ChildRecord {
             None if self.memory.is_up_to_date() => "applied",
             None => "not applied",
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::object::{DynamicObject, Key, Obj, Object, Resource};
+    use alloc::format;
+
+    fn job(number: usize) -> ChildRef {
+        ChildRef { kind: 0, key: Key::new("shop", &format!("job-{number}")) }
+    }
+
+    fn delete(memory: &mut ParentMemory, number: usize) {
+        let jobs = Resource::namespaced("batch", "v1", "jobs", "Job");
+        let json = br#"{"metadata": {"name": "job", "uid": "u", "resourceVersion": "1"}}"#;
+        let object = DynamicObject::decode(json, &jobs).unwrap();
+        memory.child_deleted(&job(number), Box::new(Obj::of(object).unwrap()));
+    }
+
+    fn last_states(memory: &ParentMemory) -> usize {
+        memory.children().iter().filter(|child| child.deleted.is_some()).count()
+    }
+
+    #[test]
+    fn last_state_of_every_used_child_is_kept() {
+        for finished_reconciles in 0..3 {
+            let mut memory = ParentMemory::default();
+            for number in 0..100 {
+                memory.child(&job(number));
+            }
+            for _ in 0..finished_reconciles {
+                memory.finished(&Verdict::Done, |_| true);
+            }
+            for number in 0..100 {
+                delete(&mut memory, number);
+            }
+            assert_eq!(last_states(&memory), 100);
+        }
+    }
+
+    #[test]
+    fn last_states_stay_bounded_if_nothing_is_pruned() {
+        let mut standby = ParentMemory::default();
+        let mut leader = ParentMemory::default();
+        for number in 0..100 {
+            delete(&mut standby, number);
+            leader.child(&job(number));
+            leader.finished(&Verdict::Done, |_| true);
+            delete(&mut leader, number);
+        }
+        assert_eq!([&standby, &leader].map(last_states), [32, 33]);
     }
 }

@@ -1,6 +1,7 @@
 //! An `Operator` of databases, on the simulator and on the live cluster.
 
 mod autoscaled;
+mod bounds;
 pub(crate) mod claims;
 mod copies;
 mod endings;

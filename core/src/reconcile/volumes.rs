@@ -8,7 +8,7 @@ use super::machine::Machine;
 use crate::object::Key;
 use crate::operator::Readiness;
 use crate::operator::field_mask::FieldMask;
-use crate::operator::volumes::{Claim, ClaimUse, SET_FIELDS, claims_of, rescue};
+use crate::operator::volumes::{Claim, ClaimUse, SET_FIELDS, SetClaims, rescue};
 use crate::time::Duration;
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
@@ -46,9 +46,7 @@ impl Volumes {
             let Some(cache) = protecting_cache(machine, &id) else { continue };
             let Some(object) = latest_child(machine, &id, SET_FIELDS) else { continue };
             volumes.is_loading |= cache.is_loading(id.key.namespace());
-            let names = claims_of(&id.key, &object).into_iter();
-            let claims =
-                names.filter_map(|name| cache.get(&parent.key, &name.key).map(|claim| (name, claim))).collect();
+            let claims = SetClaims::of(&id.key, &object).look_up(|claim| cache.get(&parent.key, claim));
             volumes.sets.push(Set { key: id.key, object, claims });
         }
         volumes

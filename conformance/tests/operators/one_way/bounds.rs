@@ -4,6 +4,19 @@ use super::*;
 use k8s_openapi::api::batch::v1::Job;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 
+/// Applies the objects in `spec.children`. Secrets are create-only.
+async fn apply_all(db: Obj<Db>, cx: Context<Db>) -> Result<End, ReconcileError> {
+    for body in db.spec["children"].as_array().unwrap() {
+        let child = Child::new(body.clone());
+        cx.apply_child(&db, if body["kind"] == "Secret" { child.create_only() } else { child }).await?;
+    }
+    Ok(End::complete())
+}
+
+fn operator(site: &Site) -> Operator {
+    site.operator().controller(|dbs| declare(dbs).manages_kind::<Secret>().reconcile(apply_all))
+}
+
 #[test]
 fn many_jobs_that_are_deleted_during_one_reconcile_do_not_run_again() {
     const JOBS: usize = 40;
@@ -35,4 +48,34 @@ fn many_jobs_that_are_deleted_during_one_reconcile_do_not_run_again() {
     site.cluster.wait_idle(running.factory()).unwrap();
     assert_eq!(site.list("jobs").len(), 0);
     site.await_ready("db", "True Ready");
+}
+
+#[test]
+#[ignore = "needs a live cluster"]
+fn live_deleted_claim_of_a_large_stateful_set_withholds_its_update() {
+    let site = Site::live("many-claims");
+    let _running = site.run(&operator(&site));
+    let spec = json!({"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Mi"}}});
+    let want = |image: &str| {
+        let mut set = stateful_set("db", image, "config");
+        set["spec"]["replicas"] = 520.into();
+        set["spec"]["volumeClaimTemplates"] = json!([{"metadata": {"name": "data"}, "spec": spec}]);
+        site.create("db", json!({"children": [set]}));
+    };
+    want("broken");
+    until("the StatefulSet", || site.get("statefulsets", "db").is_object());
+
+    let metadata = json!({"name": "data-db-519", "namespace": site.namespace, "finalizers": ["example.com/in-use"]});
+    let mut claim = json!({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": metadata, "spec": spec});
+    // The control plane calls a claim `Lost` if it was bound to a volume that does not exist.
+    claim["metadata"]["annotations"] = json!({"pv.kubernetes.io/bind-completed": "yes"});
+    claim["spec"]["volumeName"] = "last".into();
+    site.cluster.apply(&claim.to_string()).unwrap();
+    let key = site.key("data-db-519");
+    site.cluster.patch("persistentvolumeclaims", &key, &json!({"status": {"phase": "Lost"}})).unwrap();
+    site.cluster.delete("persistentvolumeclaims", &key).unwrap();
+
+    want("2");
+    site.await_ready("db", "ClaimDeleted: StatefulSet db: the claim data-db-519");
+    assert_eq!(site.get("statefulsets", "db")["spec"]["template"]["spec"]["containers"][0]["image"], "broken");
 }

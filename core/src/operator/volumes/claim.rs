@@ -8,14 +8,16 @@ use crate::operator::view::{ClaimView, WorkloadView};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use core::ops::Range;
 use serde_json::Value;
 
 /// The resource of claims.
 pub const CLAIMS: Resource = Resource::namespaced("", "v1", "persistentvolumeclaims", "PersistentVolumeClaim");
 pub(crate) const STATEFUL_SETS: Resource = Resource::namespaced("apps", "v1", "statefulsets", "StatefulSet");
 
-/// Bounds the claims that are checked for one StatefulSet, and those that are recorded for one parent.
-pub(super) const MAX_CLAIMS: usize = 512;
+/// Bounds the claims that are recorded for one parent, and the missing or single ones that are looked up for one
+/// StatefulSet, which can state two billion replicas.
+pub(crate) const MAX_CLAIMS: usize = 512;
 
 const TIMESTAMPS: FieldMask =
     FieldMask(&[("creationTimestamp", FieldMask::ALL), ("deletionTimestamp", FieldMask::ALL)]);
@@ -66,18 +68,48 @@ pub fn is_stateful_set(resource: &Resource) -> bool {
 }
 
 /// The claims of the Pods that a StatefulSet wants. They are found by name, because a restored claim may have no labels.
-pub(crate) fn claims_of(key: &Key, set: &Value) -> Vec<ClaimUse> {
-    let set = WorkloadView(set);
-    let first = u64::try_from(set.first_ordinal()).unwrap_or(0);
-    let ordinals = first..first.saturating_add(u64::try_from(set.wanted_replicas()).unwrap_or(1));
-    let claims = ordinals.take(MAX_CLAIMS).flat_map(|ordinal| {
-        set.claim_templates().map(move |template| {
-            let pod = format!("{}-{ordinal}", key.name());
-            let name = format!("{}-{pod}", template.metadata().name());
-            ClaimUse { key: Key::new(key.namespace(), &name), set: key.name().into(), pod }
-        })
-    });
-    claims.take(MAX_CLAIMS).collect()
+pub(crate) struct SetClaims {
+    pub(crate) set: Key,
+    templates: Vec<String>,
+    ordinals: Range<u64>,
+}
+
+impl SetClaims {
+    pub(crate) fn of(key: &Key, set: &Value) -> Self {
+        let set = WorkloadView(set);
+        let templates = Vec::from_iter(set.claim_templates().map(|template| template.metadata().name().into()));
+        let first = u64::try_from(set.first_ordinal()).unwrap_or(0);
+        let pods = if templates.is_empty() { 0 } else { u64::try_from(set.wanted_replicas()).unwrap_or(1) };
+        SetClaims { set: key.clone(), templates, ordinals: first..first.saturating_add(pods) }
+    }
+
+    /// In the order of their Pods. Do not collect it without a bound.
+    pub(crate) fn iter(&self) -> impl Iterator<Item = ClaimUse> {
+        self.ordinals.clone().flat_map(move |ordinal| self.templates.iter().map(move |it| self.claim(it, ordinal)))
+    }
+
+    /// The claim of this name, if it is one of them.
+    pub(crate) fn named(&self, name: &str) -> Option<ClaimUse> {
+        let ordinal = name.rsplit_once('-')?.1.parse().ok().filter(|ordinal| self.ordinals.contains(ordinal))?;
+        self.templates.iter().map(|template| self.claim(template, ordinal)).find(|claim| claim.key.name() == name)
+    }
+
+    /// Those that `get` finds, until [`MAX_CLAIMS`] of them were missing.
+    pub(crate) fn look_up(&self, get: impl Fn(&Key) -> Option<Claim>) -> Vec<(ClaimUse, Claim)> {
+        let mut found = Vec::new();
+        for (looked_up, usage) in self.iter().enumerate() {
+            if looked_up - found.len() == MAX_CLAIMS {
+                break;
+            }
+            found.extend(get(&usage.key).map(|claim| (usage, claim)));
+        }
+        found
+    }
+
+    fn claim(&self, template: &str, ordinal: u64) -> ClaimUse {
+        let pod = format!("{}-{ordinal}", self.set.name());
+        ClaimUse { key: Key::new(self.set.namespace(), &format!("{template}-{pod}")), set: self.set.name().into(), pod }
+    }
 }
 
 /// Explains how to save the volumes of the first Pod that has a deleted claim. `None` if there is no such Pod.

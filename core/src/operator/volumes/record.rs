@@ -8,7 +8,7 @@
 //!
 //! The parent's annotation `informer-note-volumes` has a hash of the accepted replacements.
 
-use super::claim::{Claim, ClaimUse, MAX_CLAIMS, claims_of};
+use super::claim::{Claim, ClaimUse, MAX_CLAIMS, SetClaims};
 use crate::object::Key;
 use crate::operator::field_mask::FieldMask;
 use crate::operator::view::WorkloadView;
@@ -72,13 +72,14 @@ impl VolumeRecord {
 
         let deletes_claims = WorkloadView(object).claims_when_scaled() == "Delete";
         let is_only_stopped = WorkloadView(object).is_scaled_to_zero() && !deletes_claims;
-        let wanted: BTreeSet<u32> = claims_of(key, object).iter().map(|it| short_hash(it.key.as_str())).collect();
+        let wanted: BTreeSet<u32> =
+            SetClaims::of(key, object).iter().take(MAX_CLAIMS).map(|it| short_hash(it.key.as_str())).collect();
         self.by_claim.retain(|claim, entry| entry.set != set || is_only_stopped || wanted.contains(claim));
         // A deleted claim that is not recorded yet may be left from a scale-down.
         for (name, claim) in claims.iter().filter(|(_, claim)| !(claim.is_terminating && deletes_claims)) {
-            if self.by_claim.len() < MAX_CLAIMS {
-                let entry = Entry { set, volume: short_hash(&claim.volume) };
-                self.by_claim.entry(short_hash(name.key.as_str())).or_insert(entry);
+            let name = short_hash(name.key.as_str());
+            if self.by_claim.len() < MAX_CLAIMS && wanted.contains(&name) {
+                self.by_claim.entry(name).or_insert(Entry { set, volume: short_hash(&claim.volume) });
             }
         }
     }

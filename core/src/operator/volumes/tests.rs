@@ -15,7 +15,7 @@ fn set(replicas: u32, templates: &[&str]) -> Value {
 
 fn claims(set: &Value, is_terminating: bool) -> Vec<(ClaimUse, Claim)> {
     let bound = |(index, name)| (name, Claim { volume: format!("pv-{index}"), created: 0, is_terminating });
-    claims_of(&key(), set).into_iter().enumerate().map(bound).collect()
+    SetClaims::of(&key(), set).iter().take(2 * MAX_CLAIMS).enumerate().map(bound).collect()
 }
 
 #[test]

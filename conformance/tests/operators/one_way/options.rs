@@ -228,15 +228,19 @@ mod live {
     #[ignore = "needs a live cluster"]
     fn set_once_field_causes_a_recreation_only_once_it_is_set() {
         let site = Site::live("set-once");
-        let rule = "(!has(oldSelf.class) || self.class == oldSelf.class) && self.size >= oldSelf.size";
+        let rules = json!([
+            {"rule": "!has(oldSelf.class) || self.class == oldSelf.class", "message": "class is set once"},
+            {"rule": "self.zone == oldSelf.zone && self.size >= oldSelf.size", "message": "size only grows"},
+        ]);
+        let zone = json!({"type": "string", "maxLength": 10, "default": "a"});
         let mut definition = crd();
         definition["metadata"]["name"] = "disks.options.example.com".into();
         definition["spec"]["group"] = "options.example.com".into();
         definition["spec"]["names"] = json!({"kind": "Disk", "plural": "disks"});
         definition["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"] = json!({"spec": {
             "type": "object",
-            "properties": {"class": {"type": "string", "maxLength": 10}, "size": {"type": "integer"}},
-            "x-kubernetes-validations": [{"rule": rule, "message": "class is set once, and size only grows"}],
+            "properties": {"class": {"type": "string", "maxLength": 10}, "zone": zone, "size": {"type": "integer"}},
+            "x-kubernetes-validations": rules,
         }});
         site.cluster.apply(&definition.to_string()).unwrap();
         let server = test_support::http::Endpoint(site.cluster.config());
@@ -256,6 +260,7 @@ mod live {
         assert_eq!(uid_after(json!({"class": "a", "size": 5})), uid);
         site.await_ready("db", "size only grows");
         assert_eq!(uid_after(json!({"class": "a", "size": 10})), uid);
+        assert_eq!(uid_after(json!({"class": "a", "zone": "b", "size": 5})), uid);
         assert_ne!(uid_after(json!({"class": "b", "size": 10})), uid);
         assert_eq!(site.get("disks", "data")["spec"]["class"], "b");
     }

@@ -243,6 +243,7 @@ impl Child {
     ///
     /// 1. **The field is known to be immutable.** The library knows those of the built-in kinds, except CRDs and Nodes. For a
     ///    custom kind, a CEL rule must require the field to equal its `oldSelf`, as `self == oldSelf` or `self.a == oldSelf.a` do.
+    ///    A rule with `&&` does not count, because its error does not say which part has failed.
     ///    The rules are read from `/openapi/v3`, which needs no permission. Name any other field with `.immutable(pointer)`. A
     ///    field that may only grow, such as a bound claim's size, is not immutable. One that may be set once is
     ///    immutable only once it is set.

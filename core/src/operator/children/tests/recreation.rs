@@ -282,8 +282,8 @@ fn custom_child_is_recreated_only_for_the_failure_of_a_rule_of_equality() {
 
 #[test]
 fn set_once_field_is_immutable_only_once_it_is_set() {
-    const SET_ONCE: &str = "(!has(oldSelf.a) || self.a == oldSelf.a)";
-    const EMPTY_ONCE: &str = r#"(oldSelf.a == "" || self.a == oldSelf.a)"#;
+    const SET_ONCE: &str = "!has(oldSelf.a) || self.a == oldSelf.a";
+    const EMPTY_ONCE: &str = r#"oldSelf.a == "" || self.a == oldSelf.a"#;
     for (rule, stored, is_recreated) in [
         (SET_ONCE, None, false),
         (SET_ONCE, Some(""), true),
@@ -291,14 +291,13 @@ fn set_once_field_is_immutable_only_once_it_is_set() {
         (EMPTY_ONCE, Some(""), false),
         (EMPTY_ONCE, Some("old"), true),
         ("(!has(self.a) || !has(oldSelf.a) || self.a == oldSelf.a)", None, false),
-        // These rules do not allow a first value either.
+        // This rule does not allow a first value either.
         ("self.?a == oldSelf.?a", None, true),
-        ("((!has(oldSelf.a) && !has(self.a)) || self.a == oldSelf.a)", None, true),
-        ("has(self.a) == has(oldSelf.a) && (!has(oldSelf.a) || self.a == oldSelf.a)", None, true),
+        // The error does not say which part of this rule has failed.
+        ("self.a == oldSelf.a && self.size >= oldSelf.size", Some("old"), false),
     ] {
         let mut server =
             Server::new(CUSTOM, |new, old| is_changed(new, old, "/spec/size").then(|| invalid("spec", "refused")));
-        let rule = format!("{rule} && self.size >= oldSelf.size");
         server.schema = Some(schema(json!({"x-kubernetes-validations": [{"rule": rule, "message": "refused"}]})));
         server.apply(server.child(json!({"spec": {"a": stored, "size": 10}})).recreate()).unwrap();
         let result = server.apply(server.child(json!({"spec": {"a": "new", "size": 5}})).recreate());
@@ -311,13 +310,14 @@ fn only_rules_that_require_equality_make_a_field_immutable() {
     for (rule, expected) in [
         ("self == oldSelf", "/spec"),
         ("(oldSelf == self)", "/spec"),
-        (
-            "self.a.b == oldSelf.a.b && (self.__namespace__ == oldSelf.__namespace__) && self.c > 0",
-            "/spec/a/b /spec/namespace",
-        ),
+        ("self.a.__namespace__ == oldSelf.a.__namespace__", "/spec/a/namespace"),
         ("self.?a == oldSelf.?a", "/spec/a"),
-        ("!has(oldSelf.a) || (has(self.a) && self.a == oldSelf.a)", "/spec/a"),
-        ("(!has(oldSelf.a) && !has(self.a)) || self.a == oldSelf.a", "/spec/a"),
+        ("(!has(oldSelf.a)) || (self.a == oldSelf.a)", "/spec/a"),
+        ("self.a == oldSelf.a && self.c > 0", ""),
+        ("!has(oldSelf.a) || (has(self.a) && self.a == oldSelf.a)", ""),
+        ("!has(oldSelf.b) || self.a == oldSelf.a", ""),
+        ("self.a == oldSelf.a || self.b == oldSelf.b", ""),
+        ("!(has(oldSelf.a) || self.a == oldSelf.a)", ""),
         ("oldSelf == '' || self == oldSelf", "/spec"),
         ("self >= oldSelf", ""),
         ("self != oldSelf", ""),

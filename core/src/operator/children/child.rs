@@ -39,13 +39,13 @@ use serde_json::Value;
 /// - **An atomic list or map is one field**, so an addition to it is a change, and is undone. Among those are `args`, `command`,
 ///   `tolerations`, `nodeSelector`, selectors, a Role's `rules`, a binding's `subjects`, an Ingress's `rules`, and a custom
 ///   resource's lists unless its CRD sets `x-kubernetes-list-type`.
-/// - **What is invalid beside your fields is removed**: a port with the name of yours, a `value` where you set `valueFrom`, a
+/// - **In a built-in kind, what is invalid beside your fields is removed**: a port with the name of yours, a `value` where you set `valueFrom`, a
 ///   second probe handler or volume source, or the default `rollingUpdate` when you change the strategy. After the 422, dry runs
-///   find those fields: usually 4 to 10, and about 100 at most. An update as the field manager `NAME-repair` removes them. Labels
+///   find those fields: usually 4 to 10, and about 70 at most. An update as the field manager `NAME-repair` removes them. Labels
 ///   and annotations are never removed.
 ///
 /// Only the server's own validation can show such a conflict. Nothing is removed for a size limit, a quota, a webhook's or policy's
-/// denial, or a rule about a list as a whole; you get the error.
+/// denial, a CRD's rule, or a rule about a list as a whole; you get the error.
 ///
 /// Some edits cannot be undone, such as the expansion of a claim. The error then names the field: state the new value, or release
 /// the field. A failed search is not repeated for ten minutes, unless the child or your desired object changes, or for 15 s if

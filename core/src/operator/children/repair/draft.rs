@@ -13,7 +13,6 @@ use crate::operator::fieldset::{FieldOwners, FieldSet, pair};
 use crate::operator::json::{difference, items, managed_fields, members, remove, text, union};
 use crate::operator::view::metadata;
 use alloc::collections::{BTreeMap, BTreeSet};
-use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use serde_json::Value;
@@ -85,16 +84,6 @@ impl Draft {
     /// The merged contents without the parts at these paths. An obsolete field that is not among them stays.
     pub(super) fn without(&self, paths: &BTreeSet<Path>) -> Value {
         remove_paths(self.object.clone(), paths)
-    }
-
-    /// Like [`without`](Self::without), but keeps the field at `renamed`, which is one of `paths`, under another name.
-    pub(super) fn with_renamed(&self, renamed: &Path, paths: &BTreeSet<Path>) -> Value {
-        let mut object = self.object.clone();
-        if let Some((PathSegment::Field(name), above)) = renamed.split_last() {
-            let holder = descend(&mut object, above);
-            holder[format!("{name}x")] = holder[name].clone();
-        }
-        remove_paths(object, paths)
     }
 }
 

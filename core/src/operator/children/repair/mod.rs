@@ -209,13 +209,13 @@ impl Diagnoser {
 
     fn start_search(&mut self, subject: Subject<'_>, update: RefusedDraft) -> DiagnosisStep {
         let Subject { desired, parent, live } = subject;
-        let mut search = Box::new(Search::new(&update.draft, update.refusal.clone(), is_built_in(live)));
+        let mut search = Box::new(Search::new(&update.draft, update.refusal.clone()));
         // Before the first apply, the obsolete fields are those of a previous author.
         if !Relation::is_marked(live, parent) {
             search.allow_keeping_obsolete_fields(&update.draft);
         }
         // If the same contents are valid in a new object, no part of them conflicts with ours.
-        if matches!(update.as_new, Some(Refusal::Invalid(_))) {
+        if is_built_in(live) && matches!(update.as_new, Some(Refusal::Invalid(_))) {
             search.allow_removing_suspects(&update.draft, &desired.released);
         }
         let step = search.try_next(&update.draft);

@@ -6,10 +6,10 @@
 //! |---|---|---|
 //! | Trying | Adds an edit, until the draft is accepted | Removes `maxSurge`, `maxUnavailable`, then `rollingUpdate` |
 //! | Undoing | Takes back an earlier edit, which may have been needless | None: both lie in `rollingUpdate` |
-//! | Renaming | Puts a removed field back under another name | None: only for a custom resource |
 //!
 //! A part of another client is removed only if the server's own validation shows that it conflicts with our fields. A
 //! limit shows nothing of the sort, because any other part would break it just as well. Nor does a quota or a denial.
+//! Nor does a CRD's rule, which may tie our field to an administrator's on purpose, so only built-in kinds lose parts.
 
 use super::draft::{Draft, Suspect};
 use super::path::{Path, PathSegment, ends_at_item, field_names, names};
@@ -21,7 +21,7 @@ use core::cmp::Reverse;
 use core::mem;
 use serde_json::Value;
 
-/// How many edits are tried. Undoing the needless ones, and renaming, can each take as many dry runs again.
+/// How many edits are tried. Undoing the needless ones can take as many dry runs again.
 const MAX_TRIED_EDITS: usize = 32;
 
 /// The state of a search for the parts of a draft that make it invalid.
@@ -32,14 +32,9 @@ pub(super) struct Search {
     tried: usize,
     /// The edits that were made, and that are not known to be necessary.
     unproven: Vec<Edit>,
-    is_built_in: bool,
-    /// The removed fields that may only have exceeded a limit, and have yet to be tried under another name.
-    to_rename: Vec<Path>,
     /// What the draft lacks after the edits so far.
     removed: BTreeSet<Path>,
-    /// Why the server has refused the draft without any edit.
-    original: Refusal,
-    /// Why it refuses the draft with the edits so far.
+    /// Why the server refuses the draft with the edits so far.
     latest: Refusal,
 }
 
@@ -60,7 +55,6 @@ impl Edit {
 enum DryRun {
     Trying(Edit),
     Undoing(Edit),
-    Renaming,
 }
 
 /// The signs that a suspect is what the server objects to. The derived order compares the strongest sign first.
@@ -84,16 +78,13 @@ pub(super) enum SearchStep {
 
 impl Search {
     /// Creates a search without candidates. The two `allow_` methods add those.
-    pub(super) fn new(draft: &Draft, refusal: Refusal, is_built_in: bool) -> Self {
+    pub(super) fn new(draft: &Draft, refusal: Refusal) -> Self {
         Search {
             in_flight: None,
             candidates: VecDeque::new(),
             tried: 0,
             unproven: Vec::new(),
-            is_built_in,
-            to_rename: Vec::new(),
             removed: draft.obsolete.clone(),
-            original: refusal.clone(),
             latest: refusal,
         }
     }
@@ -106,7 +97,7 @@ impl Search {
 
     /// Adds the suspects that are not `released`, if the refusal can show a conflict.
     pub(super) fn allow_removing_suspects(&mut self, draft: &Draft, released: &[Released]) {
-        let Refusal::Invalid(causes) = &self.original else { return };
+        let Refusal::Invalid(causes) = &self.latest else { return };
         if causes.iter().any(Cause::is_limit) {
             return;
         }
@@ -121,10 +112,7 @@ impl Search {
         let Some(dry_run) = self.in_flight.take() else { return SearchStep::NotFound };
         match (dry_run, result) {
             // The last edit has made the difference.
-            (DryRun::Trying(edit), Ok(())) => {
-                self.mark_necessary(edit);
-                self.undo_next(draft)
-            }
+            (DryRun::Trying(_), Ok(())) => self.undo_next(draft),
             // The edit stays, because one error can need several: `a` may exclude both `b` and `c`.
             (DryRun::Trying(edit), Err(refusal)) if self.has_no_new_error(&refusal) => {
                 self.unproven.push(edit);
@@ -143,13 +131,8 @@ impl Search {
             }
             (DryRun::Undoing(edit), Err(_)) => {
                 self.make(&edit);
-                self.mark_necessary(edit);
                 self.undo_next(draft)
             }
-
-            // The error "at most two keys" returns if `b` comes back as `bx`. The error "a excludes b" does not.
-            (DryRun::Renaming, Err(refusal)) if self.has_original_error(&refusal) => SearchStep::NotFound,
-            (DryRun::Renaming, _) => self.rename_next(draft),
         }
     }
 
@@ -178,13 +161,7 @@ impl Search {
                 return SearchStep::Try(draft.without(&self.removed));
             }
         }
-        self.rename_next(draft)
-    }
-
-    fn rename_next(&mut self, draft: &Draft) -> SearchStep {
-        let Some(path) = self.to_rename.pop() else { return SearchStep::Found(mem::take(&mut self.removed)) };
-        self.in_flight = Some(DryRun::Renaming);
-        SearchStep::Try(draft.with_renamed(&path, &self.removed))
+        SearchStep::Found(mem::take(&mut self.removed))
     }
 
     fn make(&mut self, edit: &Edit) {
@@ -201,23 +178,11 @@ impl Search {
         };
     }
 
-    fn mark_necessary(&mut self, edit: Edit) {
-        let Edit::Remove(suspect) = edit else { return };
-        // A built-in kind says so if an error is about a limit. A CRD's rule does not.
-        if !self.is_built_in && !ends_at_item(&suspect.path) {
-            self.to_rename.push(suspect.path);
-        }
-    }
-
     /// True if `refusal` has some or all of the errors of the latest one, and no others.
     fn has_no_new_error(&self, refusal: &Refusal) -> bool {
         mem::discriminant(refusal) == mem::discriminant(&self.latest)
             && !refusal.causes().is_empty()
             && refusal.causes().iter().all(|cause| self.latest.has_cause_like(cause))
-    }
-
-    fn has_original_error(&self, refusal: &Refusal) -> bool {
-        refusal.causes().iter().any(|cause| self.original.has_cause_like(cause))
     }
 
     fn suspicion(&self, suspect: &Suspect) -> Suspicion {

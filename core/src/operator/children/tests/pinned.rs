@@ -235,7 +235,7 @@ fn refusals_get_the_pinned_requests() {
             (server, child)
         }),
         ("repair", || {
-            let mut server = with_child("Cluster", "");
+            let mut server = with_child("Service", "");
             server.edit(json!({"spec": {"theirs": 1}}));
             let child = sized(&server, 2);
             (server, child)

@@ -26,17 +26,29 @@ fn exclusion(new: &Value, _: &Value) -> Option<Refusal> {
 
 #[test]
 fn repair_removes_every_conflicting_field_and_nothing_else() {
-    for resource in [KINDS[1].clone(), CUSTOM] {
-        let theirs = json!({"a": null, "also": 1, "b": 1, "bystander": 1, "c": 1});
-        let (server, result) = after_edit(Server::new(resource, exclusion), json!({"a": 1}), theirs, json!({"a": 1}));
-        assert!(result.unwrap().was_changed);
-        assert_eq!(server.child["spec"], json!({"a": 1, "also": 1, "bystander": 1}));
-        assert!(
-            server
-                .events
-                .contains(&ApplyEvent::Repaired("removed spec.b, spec.c, which the desired fields exclude".into()))
-        );
-    }
+    let theirs = json!({"a": null, "also": 1, "b": 1, "bystander": 1, "c": 1});
+    let server = Server::new(KINDS[1].clone(), exclusion);
+    let (server, result) = after_edit(server, json!({"a": 1}), theirs, json!({"a": 1}));
+    assert!(result.unwrap().was_changed);
+    assert_eq!(server.child["spec"], json!({"a": 1, "also": 1, "bystander": 1}));
+    let repaired = ApplyEvent::Repaired("removed spec.b, spec.c, which the desired fields exclude".into());
+    assert!(server.events.contains(&repaired));
+}
+
+#[test]
+fn repair_removes_nothing_from_a_custom_resource() {
+    let rule = |new: &Value, _: &Value| {
+        let exceeds_limit =
+            new["spec"]["limit"].as_u64().is_some_and(|limit| new["spec"]["size"].as_u64() > Some(limit));
+        exceeds_limit.then(|| invalid("spec", "size exceeds the limit"))
+    };
+    let (mut server, result) =
+        after_edit(Server::new(CUSTOM, rule), json!({"size": 1}), json!({"limit": 5}), json!({"size": 9}));
+    assert!(matches!(result, Err(ApplyFailure::Refused(Some(_)))), "{result:?}");
+    assert_eq!(server.child["spec"], json!({"size": 1, "limit": 5}));
+
+    server.apply(server.child(json!({"spec": {"size": 5}}))).unwrap();
+    assert_eq!(server.child["spec"], json!({"size": 5, "limit": 5}));
 }
 
 #[test]

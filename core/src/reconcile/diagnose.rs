@@ -8,6 +8,7 @@ use super::io::{Notice, Request};
 use super::machine::{Machine, Procedure, StepResult};
 use super::memory::ParentMemory;
 use super::ready::pod_problem_in;
+use super::stuck_pod::may_replace_stuck_pods;
 use super::volumes::Volumes;
 use crate::controller::ending::Conclusion;
 use crate::operator::Readiness;
@@ -208,7 +209,7 @@ pub(super) fn read_list(machine: &mut Machine<'_>, child: &ChildState) -> StepRe
         Err(_) => inquiry.back_off(clocks.now),
     }
     // Only the apply of the StatefulSet replaces such a Pod.
-    if inquiry.has_stuck_pod && caches.fleet().is_some_and(|fleet| fleet.rules().replaces_stuck_pods()) {
+    if inquiry.has_stuck_pod && may_replace_stuck_pods(caches, &machine.parent.key) {
         machine.run_after(Duration::ZERO);
     }
     Poll::Ready(Ok(()))

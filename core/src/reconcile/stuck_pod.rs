@@ -5,14 +5,14 @@
 //!                └─► done, if no Pod is stuck
 //! ```
 
-use super::caches::{ChildRef, ChildState};
+use super::caches::{Caches, ChildRef, ChildState};
 use super::claims::GuardClaims;
 use super::failure::{ErrorClass, Failure};
 use super::io::{ChildEffect, Request, into_items};
 use super::machine::{Machine, Procedure, StepResult};
 use crate::object::Key;
 use crate::operator::children::{ApplyRequest, Deletion, Proof};
-use crate::operator::rollout::{StuckPod, stuck_pod_selector};
+use crate::operator::rollout::{StuckPod, is_held, stuck_pod_selector};
 use crate::operator::view::metadata;
 use crate::operator::volumes::is_stateful_set;
 use alloc::string::String;
@@ -38,8 +38,8 @@ impl ReplaceStuckPod {
     /// Returns `None` unless `child` may have such a Pod, and the rollout allows its deletion.
     pub(super) fn start(machine: &mut Machine<'_>, child: &ChildState) -> Result<Option<Self>, Failure> {
         let resource = machine.caches.resource(&child.id);
-        let is_allowed = machine.caches.fleet().is_some_and(|fleet| fleet.rules().replaces_stuck_pods());
-        if !is_allowed || !is_stateful_set(resource) || machine.run.is_plan() || machine.parent.is_terminating {
+        let is_allowed = || may_replace_stuck_pods(machine.caches, &machine.parent.key);
+        if !is_stateful_set(resource) || machine.run.is_plan() || machine.parent.is_terminating || !is_allowed() {
             return Ok(None);
         }
         let set = child.object()?;
@@ -90,4 +90,10 @@ impl Procedure for ReplaceStuckPod {
         }
         Poll::Ready(Ok(()))
     }
+}
+
+/// True if the rollout replaces stuck Pods, and no administrator holds this `parent`.
+pub(super) fn may_replace_stuck_pods(caches: &dyn Caches, parent: &Key) -> bool {
+    let Some(fleet) = caches.fleet().filter(|fleet| fleet.rules().replaces_stuck_pods()) else { return false };
+    fleet.fields(parent).ok().flatten().is_some_and(|fields| !is_held(&fields))
 }

@@ -152,9 +152,9 @@ impl Candidate {
         if self.has_workload_kind { !self.has_workload() } else { self.children.iter().all(|child| child.is_applied) }
     }
 
-    /// True if its annotation holds it. A misspelt value must not let a parent through that was meant to wait.
+    /// True if its annotation holds it.
     pub fn is_held(&self) -> bool {
-        !self.annotation.is_empty() && !self.annotation.starts_with("release:")
+        is_hold(&self.annotation)
     }
 
     pub(super) fn phase(&self) -> Option<RolloutPhase> {
@@ -280,6 +280,16 @@ impl Candidate {
     pub(super) fn has_workload(&self) -> bool {
         self.children.iter().any(|child| child.is_workload)
     }
+}
+
+/// True if the annotation of a parent with the [`ROLLOUT_FIELDS`] holds it.
+pub(crate) fn is_held(parent: &Value) -> bool {
+    metadata(parent).annotation(ROLLOUT_ANNOTATION).is_some_and(is_hold)
+}
+
+/// A misspelt value must not let a parent through that was meant to wait.
+fn is_hold(annotation: &str) -> bool {
+    !annotation.is_empty() && !annotation.starts_with("release:")
 }
 
 pub(crate) fn keeps_running(resource: &Resource) -> bool {

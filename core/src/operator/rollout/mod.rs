@@ -31,7 +31,9 @@ mod tests;
 mod trial;
 
 pub use candidate::ROLLOUT_FIELDS;
-pub(crate) use candidate::{Candidate, ChangedInput, ROLLOUT_CHILD_FIELDS, Restarts, StoredChild, keeps_running};
+pub(crate) use candidate::{
+    Candidate, ChangedInput, ROLLOUT_CHILD_FIELDS, Restarts, StoredChild, is_held, keeps_running,
+};
 pub use census::{Census, ParentCache};
 pub use creation::CREATION_NOTE;
 pub use event::RolloutEnding;

@@ -168,6 +168,7 @@ impl Rollout {
     }
 
     /// Deletes a Pod of a StatefulSet child that is not ready, and whose template has been replaced. Its claims stay.
+    /// The Pods of a held parent stay too.
     ///
     /// A StatefulSet waits for such a Pod for ever, so a rollback would otherwise need a person. A Pod of the last template that
     /// all Pods had is deleted only if it has never been ready, or is in a crash loop. It needs the verbs `list` and `delete` on Pods.

@@ -43,6 +43,24 @@ fn stuck_pod_blocks_a_rollback_unless_the_operator_may_delete_it() {
 }
 
 #[test]
+fn stuck_pod_stays_while_its_parent_is_held() {
+    let mut world = World::new(0, Setup { diagnoses: true, ..ordered_pods() });
+    world.deploy(broken(Flaw::NeverReady));
+    world.run_for(60);
+    world.deploy(GOOD);
+    while !world.has_release(0) {
+        world.step();
+    }
+    world.happen(Hold, 0);
+    world.happen(Failover, 0);
+    world.run_for(HOUR);
+    assert_eq!(world.deletions.stuck_pods, 0);
+    world.end_incidents();
+    world.assert_finishes();
+    assert_eq!(world.deletions.stuck_pods, 1);
+}
+
+#[test]
 fn pod_that_recovers_is_not_stuck() {
     let mut world = World::new(0, ordered_pods());
     world.happen(Drain, 0);

@@ -267,6 +267,16 @@ impl Candidate {
         existed.map(|(id, _)| id.as_str()).filter(|id| self.children.iter().all(|child| child.id != *id))
     }
 
+    /// How many of its children the notes should have.
+    pub(super) fn notable_children(&self) -> u64 {
+        self.children.iter().map(|child| u64::from(child.hash.is_some() && !child.is_orphan)).sum()
+    }
+
+    /// The number of children that it has had, if it has fewer and `notes` could not name them all.
+    pub(super) fn former_child_count(&self, notes: &Notes) -> Option<u64> {
+        notes.child_count.filter(|noted| self.notable_children() < *noted)
+    }
+
     /// A child of which the controller owns fewer fields than noted. A client that edits a field takes it over.
     pub(super) fn edited_child(&self, notes: &Notes) -> Option<&str> {
         let has_fewer = |child: &&StoredChild| notes.fields.get(&child.id).is_some_and(|it| child.owned_fields < *it);

@@ -7,8 +7,8 @@
 //! the same `reason` and revision as `RolledOut`. A reader ignores the words that it does not know.
 //!
 //! - The first two: These are the format, `1`, and the revision of the operator that wrote the notes.
-//! - `KIND/NAME=HASH`: This child had this content hash when the parent began to wait. At most 64 children are noted,
-//!   and Jobs are left out.
+//! - `KIND/NAME=HASH`: This child had this content hash when the parent began to wait. These words fill at most 20 KiB,
+//!   which is about 500 children. Jobs are left out.
 //! - `KIND/NAME=*`: The operator's revision does not change this child, nor a stored one of the same kind and name in
 //!   another group.
 //! - `blocked:KIND/NAME=HASH`: This was the first child that had to wait. The hash is the one that it would get.
@@ -49,8 +49,9 @@
 //! - `inherited`: The waiting parent has failed in a slot of an earlier revision.
 //! - `unready:TIME`: The waiting parent has been unready since this time.
 //! - `workloads:COUNT`: The waiting parent has had this many workloads with Pods.
-//! - `fields:KIND/NAME:COUNT`: The controller has owned this many fields of a child that waits. At most 16 children are
-//!   counted.
+//! - `children:COUNT`: The waiting parent has had this many children, which are not all noted.
+//! - `fields:KIND/NAME:COUNT`: The controller has owned this many fields of a child that waits. These words fill at most
+//!   10 KiB.
 
 use super::trial::{Blame, Duty, Evidence, History, Pods, Setback, Slot, Trial};
 use crate::object::{Key, Resource};
@@ -60,8 +61,9 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::num::NonZeroU64;
 
-/// Keeps the message far below the 32 KiB that a standard condition may have.
-const MAX_CHILDREN: usize = 64;
+/// These two keep the message below the 32 KiB that a standard condition may have.
+const MAX_CHILD_BYTES: usize = 20 * 1_024;
+const MAX_FIELD_BYTES: usize = 10 * 1_024;
 
 const FORMAT: &str = "1";
 const FIRST_REFUSED: &str = "blocked:";
@@ -102,6 +104,8 @@ pub struct Notes {
     pub(super) unready_since: Option<u64>,
     /// How many workloads of the waiting parent have had Pods.
     pub(super) workloads: Option<u64>,
+    /// How many children the waiting parent has had, if `children` lacks some.
+    pub(super) child_count: Option<u64>,
     /// The revision that it had completed before its children last changed, or the one to which it waits to go back.
     pub(super) before: Option<String>,
     pub(super) trial: Trial,
@@ -147,9 +151,7 @@ impl Notes {
         }
         let counts = words.clone().filter_map(|word| word.strip_prefix(FIELDS)?.rsplit_once(':'));
         notes.fields = counts.filter_map(|(id, count)| Some((id.into(), count.parse().ok()?))).collect();
-        for (id, noted) in words.filter_map(parse_child) {
-            notes.add(id, noted);
-        }
+        notes.children = words.filter_map(parse_child).map(|(id, noted)| (id.into(), noted)).collect();
         notes
     }
 
@@ -184,18 +186,39 @@ impl Notes {
         ]
     }
 
-    fn numbers(&mut self) -> [(&'static str, &mut Option<u64>); 3] {
-        let Notes { unready_since, workloads, trial, .. } = self;
-        [("unready:", unready_since), ("workloads:", workloads), ("crashed:", &mut trial.crashed_at)]
+    fn numbers(&mut self) -> [(&'static str, &mut Option<u64>); 4] {
+        let Notes { unready_since, workloads, child_count, trial, .. } = self;
+        [
+            ("unready:", unready_since),
+            ("workloads:", workloads),
+            ("children:", child_count),
+            ("crashed:", &mut trial.crashed_at),
+        ]
     }
 
     pub(crate) fn has_kind(&self, resource: &Resource) -> bool {
         self.children.keys().any(|id| id.split('/').next() == Some(&*resource.kind))
     }
 
+    /// Notes a child, if there is room for it.
     pub(super) fn add(&mut self, id: &str, noted: NotedChild) {
-        if can_store(id) && (self.children.len() < MAX_CHILDREN || self.children.contains_key(id)) {
+        let size = |id: &str| id.len() + " =0123456789abcdef".len();
+        let has_room = || self.children.keys().map(|id| size(id)).sum::<usize>() + size(id) <= MAX_CHILD_BYTES;
+        if can_store(id) && (self.children.contains_key(id) || has_room()) {
             self.children.insert(id.into(), noted);
+        }
+    }
+
+    /// Replaces the numbers of owned fields with as many of `counts` as there is room for.
+    pub(super) fn set_fields(&mut self, counts: BTreeMap<String, u64>) {
+        self.fields.clear();
+        let mut bytes = 0;
+        for (id, count) in counts {
+            bytes += format!(" {FIELDS}{id}:{count}").len();
+            if bytes > MAX_FIELD_BYTES {
+                break;
+            }
+            self.fields.insert(id, count);
         }
     }
 }

@@ -2,6 +2,7 @@
 //! Its `notes` describe it as it was when it began to wait.
 
 use super::{Case, ChildWrite, Notes, RolloutDecision, RolloutEvent, RolloutPhase};
+use crate::operator::children::Alteration;
 use crate::operator::readiness::Readiness;
 use alloc::format;
 use alloc::string::String;
@@ -29,6 +30,8 @@ impl Case<'_> {
             (AWAITING_ROLLOUT, "the latest spec is not applied".into())
         } else if let Some(child) = self.parent.missing_children(notes).next() {
             (AWAITING_REPAIR, format!("{child} is missing, and is not created"))
+        } else if let Some(count) = self.parent.former_child_count(notes) {
+            (AWAITING_REPAIR, format!("one of its {count} children is missing, and is not created"))
         } else if self.parent.lacks_workload() {
             (AWAITING_REPAIR, "it has no workload, and gets none".into())
         } else if self.parent.has_stopped_workload(notes) {
@@ -72,6 +75,10 @@ impl Case<'_> {
     /// If an input had changed even before that refusal, no hash was noted, and that counts as other contents too.
     fn input_of(&self, refused: &ChildWrite, notes: &Notes) -> Option<String> {
         let first = notes.first_refused.as_ref().filter(|first| first.hash != NonZeroU64::new(refused.hash))?;
+        // The write may only bring back a child that the notes had no room for.
+        if refused.alteration == Alteration::Create && self.parent.former_child_count(notes).is_some() {
+            return None;
+        }
         Some(match self.parent.changed_inputs.first() {
             Some(input) if first.hash.is_none() => format!("the input {}", input.id),
             Some(_) | None => format!("an input of {}", refused.id),

@@ -6,9 +6,6 @@ use alloc::collections::BTreeMap;
 use alloc::string::String;
 use core::num::NonZeroU64;
 
-/// The most children whose fields are counted, which bounds the size of the notes.
-const MAX_COUNTED: usize = 16;
-
 impl Case<'_> {
     pub(super) fn waiting_notes(&self, refused: Option<&ChildWrite>) -> Notes {
         let parent = self.parent;
@@ -28,7 +25,8 @@ impl Case<'_> {
 
         notes.was_failing = if was_waiting { stored.was_failing } else { parent.is_last_reconcile_unfinished() };
         notes.workloads = stored.workloads.max(Some(parent.running_workloads()));
-        notes.fields = self.count_fields(&notes);
+        notes.child_count = stored.child_count.max(self.count_unless_noted(&notes));
+        notes.set_fields(self.count_fields(&notes));
         self.note_health(&mut notes);
         notes
     }
@@ -71,6 +69,7 @@ impl Case<'_> {
             && !self.parent.lacks_workload()
             && !self.parent.has_stopped_workload(notes)
             && self.parent.missing_children(notes).next().is_none()
+            && self.parent.former_child_count(notes).is_none()
     }
 
     /// Missing children stay noted. They come first, and then the workloads, because the notes have limited room.
@@ -96,6 +95,12 @@ impl Case<'_> {
         }
     }
 
+    /// The number of the children, if the notes lack one. Only that number can then show its loss.
+    fn count_unless_noted(&self, notes: &Notes) -> Option<u64> {
+        let count = self.parent.notable_children();
+        (count > notes.children.len() as u64).then_some(count)
+    }
+
     /// The most fields that the controller has owned of each child that waits.
     fn count_fields(&self, notes: &Notes) -> BTreeMap<String, u64> {
         let mut counts = BTreeMap::new();
@@ -107,6 +112,6 @@ impl Case<'_> {
                 counts.insert(child.id.clone(), child.owned_fields.max(stored.unwrap_or(0)));
             }
         }
-        counts.into_iter().take(MAX_COUNTED).collect()
+        counts
     }
 }

@@ -138,7 +138,10 @@ fn notes_fit_in_a_condition() {
     for index in 0..100 {
         notes.add(&format!("{}/{}/{index:0>253}", "K".repeat(63), "n".repeat(63)), NotedChild::Existed(0));
     }
-    assert_eq!(notes.children.len(), 64);
+    notes.set_fields(notes.children.keys().map(|id| (id.clone(), u64::MAX)).collect());
+    notes.first_refused = notes.children.keys().next().map(|id| RefusedWrite { id: id.clone(), hash: None });
+    notes.before = Some("v".repeat(128));
+    assert_eq!((notes.children.len(), notes.fields.len()), (51, 24));
     assert!(notes.message(&"v".repeat(128)).unwrap().len() < 32 * 1_024);
 }
 

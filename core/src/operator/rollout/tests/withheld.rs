@@ -59,3 +59,44 @@ fn missing_child_stays_noted_at_the_next_revision() {
     case.rules = rules("v3");
     assert_eq!(case.decide(change()).missing, ["Service/db"]);
 }
+
+/// It has this many further Services, and waits for a slot.
+fn waiting_with_services(count: usize) -> Fixture {
+    let mut case = outdated().without_free_slot();
+    let service = |number| StoredChild { id: format!("Service/s{number:04}"), owned_fields: 9, ..child(&SERVICE, 1) };
+    case.children.extend((0..count).map(service));
+    assert!(case.decide(change()).obstacle.is_none());
+    case
+}
+
+fn creation(child: StoredChild) -> RolloutEvent {
+    RolloutEvent::Write(ChildWrite { id: child.id, hash: STORED, alteration: Alteration::Create })
+}
+
+#[test]
+fn last_of_many_children_is_repaired_in_the_wait() {
+    let mut case = waiting_with_services(70);
+    let deleted = case.children.pop().unwrap();
+    assert_eq!(case.decide(change()).missing, ["Service/s0069"]);
+    assert!(case.decide(creation(deleted)).is_allowed);
+}
+
+#[test]
+fn last_of_many_children_is_named_if_it_has_lost_a_field() {
+    let mut case = waiting_with_services(70);
+    case.children.last_mut().unwrap().owned_fields = 8;
+    assert!(case.decide(change()).obstacle.unwrap().message().starts_with("Service/s0069 was edited"));
+}
+
+#[test]
+fn loss_of_a_child_that_the_notes_have_no_room_for_is_reported() {
+    let mut case = waiting_with_services(700);
+    let deleted = case.children.pop().unwrap();
+    for event in [change(), creation(deleted.clone())] {
+        let obstacle = case.decide(event).obstacle.unwrap();
+        assert_eq!(obstacle.reason(), "AwaitingRepair");
+        assert!(obstacle.message().starts_with("one of its 702 children is missing"), "{}", obstacle.message());
+    }
+    case.children.push(deleted);
+    assert!(case.decide(change()).obstacle.is_none());
+}

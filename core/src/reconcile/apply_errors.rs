@@ -67,6 +67,10 @@ impl RequestErrors {
                 machine.run.children.add_lost(note, message.clone());
                 Failure::Refused(message)
             }
+            ApplyFailure::NoRoomForNote => Failure::Refused(cannot(
+                "its parent must record it in an annotation, and has reached the limit of 256 KiB for those, which is \
+                 about 2,500 records; remove other annotations, or spread the children over several parents",
+            )),
             ApplyFailure::ParentChanged => machine.parent_changed(),
             ApplyFailure::TryAgain(why) => Failure::TryAgain(cannot(&why)),
             ApplyFailure::BadResponse => Failure::Refused(cannot("the response is not an object")),

@@ -52,6 +52,24 @@ fn many_jobs_that_are_deleted_during_one_reconcile_do_not_run_again() {
 
 #[test]
 #[ignore = "needs a live cluster"]
+fn live_password_is_not_created_while_its_note_does_not_fit() {
+    let site = Site::live("full-annotations");
+    let _running = site.run(&operator(&site));
+    let annotate = |bytes: usize| {
+        let patch = json!({"metadata": {"annotations": {"filler": "x".repeat(bytes)}}});
+        site.cluster.patch("dbs", &site.key("db"), &patch).unwrap();
+    };
+    site.create("db", json!({"children": []}));
+    annotate(256 * 1_024 - 50);
+    site.edit("db", json!({"children": [{"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "password"}}]}));
+    site.await_ready("db", "the limit of 256 KiB");
+    assert_eq!(site.get("secrets", "password"), Value::Null);
+    annotate(256 * 1_024 - 100);
+    site.await_ready("db", "True Ready");
+}
+
+#[test]
+#[ignore = "needs a live cluster"]
 fn live_deleted_claim_of_a_large_stateful_set_withholds_its_update() {
     let site = Site::live("many-claims");
     let _running = site.run(&operator(&site));

@@ -68,6 +68,9 @@ use serde_json::Value;
 ///
 /// # Limits
 ///
+/// A parent has one annotation for each claim, create-only Secret and Job with `run_once`. Its annotations can have
+/// 256 KiB, which is about 2,500 of those. A further one is not created, and `apply_child` returns an error.
+///
 /// - Children of a kind that you no longer declare stay until their parent is deleted.
 /// - A field that you drop stays if another controller applies it too, or if someone changed it and the spec dropped it before the
 ///   next reconcile.

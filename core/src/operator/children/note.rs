@@ -46,6 +46,9 @@ const ESCAPED_SPACE: &str = r"\u0020";
 /// How many notes of kept Jobs that are no longer applied stay. They take about a tenth of the space for annotations.
 const MAX_KEPT: usize = 256;
 
+/// The server's limit for the names and values of an object's annotations.
+const MAX_ANNOTATION_BYTES: usize = 256 * 1_024;
+
 /// What is recorded about one child.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Note {
@@ -96,6 +99,13 @@ impl Note {
             _ => None,
         }
     }
+}
+
+/// True if the server lets `parent` have the annotation `name` with this `note`, beside its others.
+pub(super) fn has_room(parent: &Value, name: &str, note: &str) -> bool {
+    let others = members(metadata(parent).annotations()).filter(|(other, _)| *other != name);
+    let used: usize = others.map(|(name, value)| name.len() + text(value).len()).sum();
+    used + name.len() + note.len() <= MAX_ANNOTATION_BYTES
 }
 
 /// The `Kind/name` of the child in the text of a note.

@@ -43,6 +43,9 @@ impl Apply<'_> {
             // The child may only be missing from the cache.
             return self.read();
         }
+        if self.history.is_irreplaceable() && !self.can_note(parent, &Note::Created) {
+            return ApplyStep::Fail(ApplyFailure::NoRoomForNote);
+        }
         self.history.creation = Creation::Allowed { parent_created: metadata(parent).created().seconds() };
         self.decide()
     }

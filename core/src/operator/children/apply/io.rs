@@ -167,6 +167,8 @@ pub enum ApplyFailure {
     /// The child has had data and is missing. It is created again once the annotation of this name allows that.
     #[allow(missing_docs)]
     Lost { note: String },
+    /// The child needs a note, which would exceed the limit of its parent's annotations.
+    NoRoomForNote,
     /// The server has a newer parent, or none.
     ParentChanged,
     /// Something else has changed, or has to.

@@ -94,8 +94,10 @@ impl Apply<'_> {
 
     /// `parent` is from the server.
     fn note_read(&mut self, parent: &Value) -> ApplyStep {
+        let lacks_room = self.history.note_for_success().is_some_and(|note| !self.can_note(parent, &note));
         match (self.success_in(parent), self.history.remembered_success()) {
             (Some(note), _) => self.history.found_success(note),
+            (None, _) if lacks_room => return ApplyStep::Fail(ApplyFailure::NoRoomForNote),
             // The note is not written yet, or `kubectl replace` of the parent has removed it.
             (None, Some(remembered)) => return self.write_success(remembered.note.clone()),
             (None, None) => self.history.found_no_success(),

@@ -38,7 +38,7 @@ pub use io::{PatchFormat, PlannedWrite, Purpose, Setting};
 use super::annotations::{Annotations, Schema};
 use super::desired::Desired;
 use super::memory::ChildMemory;
-use super::note::{Note, Notes};
+use super::note::{Note, Notes, has_room};
 use super::refusal::Refusal;
 use super::render::Baseline;
 use super::rival::Rival;
@@ -293,6 +293,12 @@ impl<'a> Apply<'a> {
 
     fn note_in(&self, notes: &Notes) -> Option<Note> {
         notes.get(self.setting.parent, self.setting.resource, &self.desired.key)
+    }
+
+    /// True if `note` can be written to `parent`, an object from the server.
+    fn can_note(&self, parent: &Value, note: &Note) -> bool {
+        let text = note.text(&self.setting.parent.manager, self.setting.resource, &self.desired.key);
+        has_room(parent, &self.note_name(), &text)
     }
 
     fn note_patch(&self, note: &Note) -> Value {

@@ -4,6 +4,7 @@ mod adoption;
 mod copies;
 mod fights;
 mod lifetimes;
+mod note_room;
 mod ownership;
 mod pinned;
 mod recreation;

@@ -52,6 +52,29 @@ fn many_jobs_that_are_deleted_during_one_reconcile_do_not_run_again() {
 
 #[test]
 #[ignore = "needs a live cluster"]
+fn live_own_zero_ends_when_the_count_is_left_to_others() {
+    let site = Site::live("zero-replicas");
+    let _running = site.run(&operator(&site));
+    let count_after = |replicas: Option<u8>, image: &str| {
+        let mut set = stateful_set("db", image, "config");
+        set["spec"]["replicas"] = replicas.into();
+        site.create("db", json!({"children": [config_map("config", ""), set]}));
+        site.await_ready("db", "True Ready");
+        site.get("statefulsets", "db")["spec"]["replicas"].take()
+    };
+    assert_eq!(count_after(Some(0), "1"), 0);
+    assert_eq!(count_after(None, "1"), 1);
+
+    // An administrator's zero stays, also in a StatefulSet that is created again.
+    site.cluster.patch("statefulsets", &site.key("db"), &json!({"spec": {"replicas": 0}})).unwrap();
+    assert_eq!(count_after(None, "2"), 0);
+    site.cluster.delete("statefulsets", &site.key("db")).unwrap();
+    until("the new StatefulSet", || site.get("statefulsets", "db").is_object());
+    assert_eq!([count_after(None, "3"), count_after(None, "4")], [0, 0]);
+}
+
+#[test]
+#[ignore = "needs a live cluster"]
 fn live_password_is_not_created_while_its_note_does_not_fit() {
     let site = Site::live("full-annotations");
     let _running = site.run(&operator(&site));

@@ -17,7 +17,7 @@ impl Desired {
         // A built-in kind gets one replica by default. A CRD can have any default.
         let starts_with_one_replica = is_built_in(self.initial()) && self.initial()["spec"]["replicas"].is_null();
         let mut values = Vec::new();
-        for field in self.released.iter().filter(|field| field.is_carried) {
+        for field in self.released_in(live).filter(|field| field.is_carried) {
             let Some(stored) = field.extract(live) else { continue };
             let is_stated = field.extract(self.initial()).as_ref() == Some(&stored);
             let is_default = || starts_with_one_replica && stored == json!({"spec": {"replicas": 1}});
@@ -37,6 +37,7 @@ impl Desired {
                 field.copy(&mut object, stored);
             }
         }
+        self.mark_carried_zero(&mut object);
         object
     }
 

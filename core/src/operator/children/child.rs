@@ -306,6 +306,7 @@ impl Child {
     ///
     /// `pointer` is a JSON pointer in which a list item is selected by its `name`, or `*` for all:
     /// `/spec/template/spec/containers/db/resources`. `/spec/replicas` is released whenever the child omits it.
+    /// A count of 0 that you have stated is not kept, because no autoscaler would raise it. The child gets the count of a new one.
     ///
     /// A pointer cannot reach into items without a name, such as claim templates. Write `/` in a key as `~1`. A value inside a list
     /// item is also used when that item is created.

@@ -35,7 +35,7 @@ pub(super) const SERVER_METADATA: [&str; 8] = [
     "selfLink",
 ];
 
-const REPLICAS: &str = "/spec/replicas";
+pub(super) const REPLICAS: &str = "/spec/replicas";
 
 /// From `kubectl rollout restart`. A recreated workload that lacked it would replace the Pods that it adopts.
 const RESTARTED_AT: &str = "/spec/template/metadata/annotations/kubectl.kubernetes.io~1restartedAt";

@@ -54,6 +54,7 @@ mod step;
 mod tests;
 mod tracking;
 mod withdrawal;
+mod zero_replicas;
 
 pub(crate) use apply::{Alteration, Applied, ApplyEvent, ApplyFailure, ChildObject};
 pub use apply::{Apply, ApplyMode, PatchFormat, PlannedWrite, Purpose, Setting};

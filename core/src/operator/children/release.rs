@@ -53,6 +53,11 @@ impl Released {
         Released { is_carried: false, ..self }
     }
 
+    /// True if this is the field at `pointer`.
+    pub(super) fn is(&self, pointer: &str) -> bool {
+        self.path == Pointer::new(pointer)
+    }
+
     /// A partial object with only this field of `object`, and the names of the items around it.
     pub(super) fn extract(&self, object: &Value) -> Option<Value> {
         extract(object, &self.path.0)

@@ -210,7 +210,7 @@ impl Desired {
         // The apply must remove what is no longer stated, but keep the released fields.
         let mut ownership = Ownership::of(live, &parent.manager);
         ownership.take_over(&body, parent, relation);
-        for released in &self.released {
+        for released in self.released_in(live) {
             ownership.release(released, live);
         }
         let obsolete = ownership.obsolete(&body);
@@ -279,7 +279,8 @@ impl Desired {
     fn body_for(&self, live: &Value, facts: &Facts<'_>) -> Value {
         let mut body = self.body().clone();
         let owned = union(managed_fields(live));
-        for released in &self.released {
+        self.resume(&mut body, live);
+        for released in self.released_in(live) {
             released.initialize_new_items(&mut body, self.initial(), live);
             released.preserve(&mut body, live, &owned);
         }

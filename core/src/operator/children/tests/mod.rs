@@ -13,6 +13,7 @@ mod repair;
 mod server;
 mod transcript;
 mod withdrawal;
+mod zero_replicas;
 
 use super::coverage::{Coverage, coverage};
 use super::drift::{Drift, Verified};

@@ -10,8 +10,9 @@
 //!
 //! The condition exists only while it has something to record.
 //!
-//! - `lost:informer-note-HASH=renew`: The child of that `created` note is missing. At most 64 are noted. The text
-//!   `informer-note-HASH=renew` in another condition's message counts too, because it can be the only record of a loss.
+//! - `lost:informer-note-HASH=renew`: The child of that `created` note is missing. At most 64 are noted, and a full
+//!   list stands for every child that is missing. The text `informer-note-HASH=renew` in another condition's message
+//!   counts too, because it can be the only record of a loss.
 //! - `read:RESOURCE/KEY=VERSION`: Under a rollout, the children were made from this input. The version is a resource
 //!   version, a generation or `none`.
 //! - `waiting`: Under a rollout, the reconciler has not completed. This word counts only while `ReadyNotes` and `Ready`
@@ -64,7 +65,9 @@ impl ReadyNotes {
     pub(crate) fn records_loss(parent: &Value, annotation_name: &str) -> bool {
         conditions(parent).iter().any(|condition| {
             let has_advice = || condition.message().contains(&format!(" {annotation_name}{LOST_ENDING}"));
-            ReadyNotes::parse(condition).lost.contains(annotation_name) || has_advice()
+            let lost = ReadyNotes::parse(condition).lost;
+            let may_be_cut_off = lost.len() >= MAX_LOST;
+            lost.contains(annotation_name) || may_be_cut_off || has_advice()
         })
     }
 
@@ -123,6 +126,17 @@ mod tests {
         assert_eq!(ReadyNotes::read(&parent("NoBucket", &format!("{message} later")), "Ready"), notes);
         assert_eq!(ReadyNotes::read(&parent("Ready", &message), "Ready"), ReadyNotes { is_waiting: false, ..notes });
         assert_eq!(ReadyNotes::read(&parent("NoBucket", "2 waiting"), "Ready"), ReadyNotes::default());
+    }
+
+    #[test]
+    fn loss_that_the_notes_have_no_room_for_counts() {
+        let stored = |count: usize| {
+            let lost = (0..count).map(|number| format!("informer-note-{number:03}")).collect();
+            let ready = Condition::new("Ready", false, "NoBucket", "");
+            parent("NoBucket", &ReadyNotes { lost, ..ReadyNotes::default() }.beside(&ready).message)
+        };
+        assert!(ReadyNotes::records_loss(&stored(70), "informer-note-069"));
+        assert!(!ReadyNotes::records_loss(&stored(63), "informer-note-069"));
     }
 
     #[test]

@@ -46,13 +46,11 @@ pub(crate) const SECRET_FIELDS: FieldMask = FieldMask(&[(
 /// StatefulSet first.
 const SAME_CREATION_SECONDS: u64 = 60;
 
-const MAX_PREDECESSORS: usize = 16;
-
 /// When a create-only Secret was generated, in seconds since the Unix epoch. It is a stored format,
 /// because a restore from a backup resets `creationTimestamp`.
 ///
 /// The annotation `informer-note-generated` has `1`, the times of the Secret's generation and its parent's creation,
-/// and up to 16 Secrets that it may replace, including itself after a loss.
+/// and the Secrets that it may replace, including itself after a loss.
 #[derive(Debug, PartialEq)]
 pub(crate) struct Generated {
     pub(crate) at: u64,
@@ -70,7 +68,7 @@ impl Generated {
     /// The value of the annotation: `1 AT PARENT_CREATED PREDECESSOR…`.
     pub(crate) fn text(&self) -> String {
         let mut text = format!("1 {} {}", rfc3339(self.at), rfc3339(self.parent_created));
-        text.extend(self.predecessors.iter().take(MAX_PREDECESSORS).map(|name| format!(" {name}")));
+        text.extend(self.predecessors.iter().map(|name| format!(" {name}")));
         text
     }
 

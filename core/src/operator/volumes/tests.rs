@@ -82,3 +82,13 @@ fn secret_beside_an_inherited_password_is_only_added() {
     assert_eq!(judge(&["new", "old"], secret("old", 99, &[])), Some(NewSecret::InheritsClaim), "it was renewed");
     assert_eq!(judge(&[], secret("old", 99, &[])), Some(NewSecret::InheritsClaim), "the new parent has missed it");
 }
+
+#[test]
+fn replaced_password_is_found_among_any_number_of_predecessors() {
+    let predecessors = Vec::from_iter((0..40).map(|number| format!("password-{number}")));
+    let note = Generated { at: 600, parent_created: 300, predecessors }.text();
+    let secret = json!({"metadata": {"creationTimestamp": "2026-01-01T00:00:00Z", "annotations": {GENERATED: note}}});
+    let claim = Claim { volume: "pv".into(), created: 599, is_terminating: false };
+    let finding = NewSecret::judge(&secret, &claim, &[], |name| name != "password-39");
+    assert_eq!(finding, Some(NewSecret::Replaces("password-39".into())));
+}

@@ -51,6 +51,28 @@ fn many_jobs_that_are_deleted_during_one_reconcile_do_not_run_again() {
 }
 
 #[test]
+fn sharded_controller_can_read_its_own_kind() {
+    let site = Site::simulated();
+    let _running = site.run(&site.operator().sharded(Sharding::new("dbs", 3), InformerSpec::<Db>::new, |dbs| {
+        let all = dbs.related(InformerSpec::<Db>::new());
+        let lister = all.lister();
+        dbs.reads(&all).reconcile(move |db, cx| {
+            let primary = cx.read(&lister, &Key::new(db.key().namespace(), "primary")).unwrap();
+            std::future::ready(Ok(primary.map_or(End::waiting("NoPrimary", ""), |_| End::complete())))
+        })
+    }));
+    let replicas = ["a", "b", "c", "d"];
+    for name in replicas {
+        site.create(name, json!({}));
+        site.await_ready(name, "NoPrimary");
+    }
+    site.create("primary", json!({}));
+    for name in replicas {
+        site.await_ready(name, "True Ready");
+    }
+}
+
+#[test]
 #[ignore = "needs a live cluster"]
 fn live_own_zero_ends_when_the_count_is_left_to_others() {
     let site = Site::live("zero-replicas");

@@ -52,7 +52,11 @@ macro_rules! manager_sharding {
                     shared: self.factory.clone(),
                     options: self.core.shard_factory_options(),
                     setup: move |factory: &Factory, shard| {
-                        setup(factory.informer_with(spec().in_shard(shard)), factory.client().clone());
+                        let spec = match shard {
+                            Some(shard) => spec().in_shard(shard),
+                            None => spec(),
+                        };
+                        setup(factory.informer_with(spec), factory.client().clone());
                     },
                 };
                 self.core.add_sharded(sharding, &sample, Box::new(host))
@@ -68,7 +72,7 @@ macro_rules! manager_sharding {
             setup: F,
         }
 
-        impl<F: Fn(&Factory, informer_core::selector::Shard) + Send + Sync> ShardHost for Shards<F> {
+        impl<F: Fn(&Factory, Option<informer_core::selector::Shard>) + Send + Sync> ShardHost for Shards<F> {
             fn spawn_election(&self, elector: Arc<Elector>) {
                 elector.spawn(&self.host);
             }
@@ -85,23 +89,20 @@ macro_rules! manager_sharding {
                 let factory =
                     Factory::with_options(self.client.with_write_fence(is_held.clone()), self.options.clone());
                 factory.inner.core.set_run_condition(is_held);
-                (self.setup)(&factory, shard);
+                (self.setup)(&factory, Some(shard));
                 self.shared.start();
                 factory.start();
                 Arc::new(Managed(factory))
             }
 
-            fn declare_shard(
-                &self,
-                shard: informer_core::selector::Shard,
-                config: crate::Config,
-            ) -> Arc<dyn ManagedFactory> {
+            fn declare_shard(&self, config: crate::Config) -> Arc<dyn ManagedFactory> {
                 let client = Client::connect(config).expect("an offline configuration has nothing that can be invalid");
                 let mut options = FactoryOptions::default();
                 options.defaults = self.options.defaults.clone();
                 let factory = Factory::with_options(client, options);
                 factory.inner.core.set_run_condition(Arc::new(|| false));
-                (self.setup)(&factory, shard);
+                // This factory also gets the related informers. One of the parents' kind would conflict with a shard's.
+                (self.setup)(&factory, None);
                 Arc::new(Managed(factory))
             }
         }

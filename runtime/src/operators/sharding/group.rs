@@ -243,7 +243,7 @@ impl ShardGroup {
         let namespace = &manager.config().namespace;
         let mut needs = Needs::new(namespace);
         needs.add_shards(self.key());
-        let factory = self.host.declare_shard(self.shards[0], Config::for_declarations(namespace));
+        let factory = self.host.declare_shard(Config::for_declarations(namespace));
         factory.core().add_needs(&mut needs);
         factory.request_stop();
         needs

@@ -26,6 +26,6 @@ pub trait ShardHost: Send + Sync {
     fn spawn_poller(&self, poller: Arc<LeasePoller>);
     /// Starts a factory with the shard's informer and controller. `is_held` is its run condition and its write fence.
     fn start_shard(&self, shard: Shard, is_held: WriteFence) -> Arc<dyn ManagedFactory>;
-    /// Sets up the shard's informer and controller on a factory of their own, with a client of `config`, and starts nothing.
-    fn declare_shard(&self, shard: Shard, config: Config) -> Arc<dyn ManagedFactory>;
+    /// Sets up an unsharded informer and its controller on a factory of their own, with a client of `config`. It starts nothing.
+    fn declare_shard(&self, config: Config) -> Arc<dyn ManagedFactory>;
 }

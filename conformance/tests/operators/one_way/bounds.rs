@@ -73,6 +73,34 @@ fn sharded_controller_can_read_its_own_kind() {
 }
 
 #[test]
+fn controllers_with_only_count_their_own_parents_in_a_rollout() {
+    let site = Site::simulated();
+    let release = |image: &'static str| {
+        ["a", "b"].into_iter().fold(site.operator(), |operator, class| {
+            operator.controller(move |dbs| {
+                let dbs = declare(dbs).named(class).field_manager(class).only(move |db| db.spec["class"] == class);
+                dbs.rollout(Rollout::new(image).max_parents(1)).reconcile(move |db, cx| async move {
+                    cx.apply_child(&db, stateful_set(db.key().name(), image, "config")).await?;
+                    Ok(End::complete())
+                })
+            })
+        })
+    };
+    let running = site.run(&release("good"));
+    for name in ["a1", "a2", "a3", "b1", "b2", "b3"] {
+        site.create(name, json!({"class": &name[..1]}));
+        site.await_ready(name, "True Ready");
+    }
+    drop(running);
+
+    let running = site.run(&release("broken"));
+    site.cluster.wait_idle(running.factory()).unwrap();
+    let sets = site.list("statefulsets");
+    let broken = sets.iter().filter(|set| set["spec"]["template"]["spec"]["containers"][0]["image"] == "broken");
+    assert_eq!(Vec::from_iter(broken.map(|set| &set["metadata"]["name"].as_str().unwrap()[..1])), ["a", "b"]);
+}
+
+#[test]
 #[ignore = "needs a live cluster"]
 fn live_own_zero_ends_when_the_count_is_left_to_others() {
     let site = Site::live("zero-replicas");

@@ -22,6 +22,7 @@ use informer_core::{Key, Obj, Object, Resource, Version};
 use serde::Serialize;
 use serde_json::Value;
 use std::collections::BTreeMap;
+use std::sync::atomic::AtomicUsize;
 
 pub(crate) struct Fleet {
     pub(crate) rules: RolloutRules,
@@ -92,10 +93,10 @@ impl Fleet {
     ) -> Self {
         let mut name =
             format!("informer:rollout:{}:{}:{:?}", rules.condition_type(), rules.revision(), rules.repair_timeout());
-        // Controllers that select different parents need different indexes. This suffix does not ensure that: it is the
-        // address of the argument, not of its function, and can be the same in two calls.
-        if let Some(only) = &only {
-            name = format!("{name}:{only:p}");
+        // Controllers that select different parents need different indexes, and their functions cannot be compared.
+        if only.is_some() {
+            static SELECTIONS: AtomicUsize = AtomicUsize::new(0);
+            name = format!("{name}:{}", SELECTIONS.fetch_add(1, Ordering::Relaxed));
         }
 
         let indexing = rules.clone();

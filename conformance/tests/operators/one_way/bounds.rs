@@ -102,6 +102,23 @@ fn controllers_with_only_count_their_own_parents_in_a_rollout() {
 
 #[test]
 #[ignore = "needs a live cluster"]
+fn live_events_are_recorded_for_any_field_manager() {
+    let site = Site::live("event-sources");
+    let sources = [("acme:site", "acme-site"), ("Acme/my site!", "Acme-my-site"), ("acme.io/site", "acme.io/site")];
+    for (number, (manager, reported)) in sources.into_iter().enumerate() {
+        let _running = site.run(&site.operator().controller(move |dbs: Controller<Db>| {
+            dbs.field_manager(manager).reconcile(|db, cx| async move {
+                cx.events().warning(&db, "NoQuorum", "Elect", "");
+                Ok(End::complete())
+            })
+        }));
+        site.create(&format!("db-{number}"), json!({}));
+        until(manager, || site.list("events.events.k8s.io").iter().any(|it| it["reportingController"] == reported));
+    }
+}
+
+#[test]
+#[ignore = "needs a live cluster"]
 fn live_own_zero_ends_when_the_count_is_left_to_others() {
     let site = Site::live("zero-replicas");
     let _running = site.run(&operator(&site));

@@ -362,7 +362,7 @@ macro_rules! controller_methods {
                 }
 
                 /// Sets the `reportingController` of [`cx.events()`](crate::ContextExt::events), such as `example.com/operator`.
-                /// The default is the field manager.
+                /// The default is the field manager. A character that the server does not allow there becomes `-`.
                 #[must_use]
                 pub fn event_source(mut self, name: &str) -> Self {
                     self.builder = self.builder.event_source(name);

@@ -19,6 +19,9 @@ const EVENTS: Resource = Resource::namespaced("events.k8s.io", "v1", "events", "
 const MAX_NOTE: usize = 1024;
 /// The server's limit for the reason, the action and the reporting instance, in bytes.
 const MAX_WORD: usize = 128;
+/// The server's limits for the two parts of the reporting controller, `PREFIX/NAME`.
+const MAX_CONTROLLER_PREFIX: usize = 253;
+const MAX_CONTROLLER_NAME: usize = 63;
 /// Leaves room for the suffix within the 253 bytes of a name.
 const MAX_NAME_PREFIX: usize = 200;
 
@@ -106,7 +109,7 @@ impl Reporter {
         // In a Pod, HOSTNAME is the Pod's name.
         let host = std::env::var("HOSTNAME").unwrap_or_else(|_| std::process::id().to_string());
         let instance = truncate(&format!("{controller}-{host}"), MAX_WORD);
-        Reporter { controller: controller.into(), instance, verbs: Verbs::new(EVENTS, field_manager) }
+        Reporter { controller: qualified_name(controller), instance, verbs: Verbs::new(EVENTS, field_manager) }
     }
 
     /// Creates the Event, or updates its series if it `exists`.
@@ -147,6 +150,32 @@ impl Reporter {
             body["series"] = series;
         }
         self.verbs.create(key.namespace(), &body)
+    }
+}
+
+/// The server requires the reporting controller to be spelt like a label's key, which a field manager need not be.
+/// `example.com/site` stays as it is, and `acme:site` becomes `acme-site`.
+fn qualified_name(controller: &str) -> String {
+    match controller.split_once('/') {
+        Some((prefix, name)) if is_dns_subdomain(prefix) => format!("{prefix}/{}", name_part(name)),
+        Some(_) | None => name_part(controller),
+    }
+}
+
+fn is_dns_subdomain(text: &str) -> bool {
+    let is_label = |label: &str| {
+        let is_allowed = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
+        !label.is_empty() && label.trim_matches('-') == label && label.bytes().all(is_allowed)
+    };
+    text.len() <= MAX_CONTROLLER_PREFIX && text.split('.').all(is_label)
+}
+
+fn name_part(text: &str) -> String {
+    let is_symbol = |character: char| !character.is_ascii_alphanumeric();
+    let name = text.replace(|character| is_symbol(character) && !"_.".contains(character), "-");
+    match truncate(name.trim_start_matches(is_symbol), MAX_CONTROLLER_NAME).trim_end_matches(is_symbol) {
+        "" => "controller".into(),
+        name => name.into(),
     }
 }
 

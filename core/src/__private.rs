@@ -7,7 +7,7 @@ pub mod children {
         Apply, ApplyMode, ApplyRequest, ApplyResponse, ApplyStep, CacheEntry, ChildMemory, Deletion, Dependents,
         Desired, ImmutableField, Parent, PatchFormat, PlannedWrite, Purpose, Refusal, Setting,
         built_in_immutable_fields, can_be_child, immutable_fields_in_schema, is_child_of, is_prunable_child_of,
-        is_shared, shared_managers, unlocated_parent,
+        is_shared, ownerless_index_value, shared_managers, unlocated_parent,
     };
 }
 

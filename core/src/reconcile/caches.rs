@@ -13,6 +13,7 @@ use crate::operator::volumes::Claim;
 use crate::time::Time;
 use alloc::borrow::Cow;
 use alloc::boxed::Box;
+use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
@@ -102,6 +103,9 @@ pub trait ChildCache: Send + Sync {
     fn children(&self, parent_uid: &str, manager: &str) -> Result<Vec<KeyAndObject>, Failure>;
     /// The children of this field manager that have no owner and look like those of `parent`, as after a restore.
     fn orphans(&self, parent: &Key, manager: &str) -> Result<Vec<KeyAndObject>, Failure>;
+    /// The objects that `parent` [may have](Parent::may_have), whether or not they decode. Those without an owner may be
+    /// left out unless they are cluster-scoped or in one of `namespaces`.
+    fn possible_children(&self, parent: &Parent, namespaces: &BTreeSet<&str>) -> Result<BTreeSet<Key>, Failure>;
     /// The objects that are not wanted, except those that `parent` [leaves](Parent::leaves).
     fn unwanted(&self, parent: &Parent, is_wanted: &dyn Fn(&Key) -> bool) -> Result<Vec<Unwanted>, Failure>;
     /// True if [`shared`](Self::shared) would find this object.

@@ -25,6 +25,7 @@ mod pruning_faults;
 mod refusals;
 mod requests;
 mod restores;
+mod retention;
 mod rollbacks;
 mod runtimes;
 mod shapes;

@@ -130,11 +130,9 @@ impl Child {
 
     /// Keeps the child when it is no longer wanted. Kubernetes still deletes it together with its parent.
     ///
-    /// Give this option to the ConfigMaps, Secrets and ServiceAccount of a kept workload too. Otherwise a controller
-    /// from `Controller::reconcile` reports those that the workload requires as `LeftoverChild`. Those of a custom
-    /// resource, or of a workload that is scaled to zero, stay without a report. Those of a Job are pruned, and so are
-    /// those that a custom resource names in other fields than a Pod's, and those of a workload that is cached
-    /// as `MetadataOnly`.
+    /// The ConfigMaps, Secrets and ServiceAccount that a kept workload requires stay as long as it does. Give them this
+    /// option too, or `Ready` reports them as `LeftoverChild`. Those of a custom resource, of an unfinished Job, or of
+    /// a workload that is scaled to zero stay without a report.
     pub fn keep(mut self) -> Self {
         self.options.keep = true;
         self
@@ -143,8 +141,8 @@ impl Child {
     /// Gives the child no owner reference, so it is neither pruned nor deleted with its parent. A later parent that applies a
     /// child of the same name gets it back. Use it for a volume, or for the password of the data on one.
     ///
-    /// **Give this option to the ConfigMaps, Secrets and ServiceAccount of such a workload too.** Pruning cannot find a
-    /// workload without an owner, so it deletes what that still uses once you stop applying both.
+    /// Give this option to the ConfigMaps, Secrets and ServiceAccount of such a workload too. Pruning leaves them, as
+    /// for [`keep`](Self::keep), but Kubernetes deletes them with the parent.
     ///
     /// A later parent gets it only once the server no longer has the earlier one, which the library checks. If the child does not
     /// name that parent, the library lists the parents' resource instead, once for all such children of the namespace.

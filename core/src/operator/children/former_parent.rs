@@ -68,6 +68,11 @@ pub(crate) fn parent_name(child: &Value) -> Option<&str> {
     }
 }
 
+/// The name of the parent with this `uid`, if `child` has it in its annotation.
+pub(super) fn recorded_name<'a>(child: &'a impl Meta, uid: &str) -> Option<&'a str> {
+    described(child.annotation(PARENT_ANNOTATION)?, uid)?.rsplit([' ', '/']).next()
+}
+
 /// What follows the uid. A release that does not write the annotation leaves it outdated when it adopts the child.
 fn described<'a>(record: &'a str, uid: &str) -> Option<&'a str> {
     record.strip_prefix("1 ")?.strip_prefix(uid)?.strip_prefix(' ')

@@ -72,14 +72,21 @@ pub(crate) fn mentions(workload: &Value, resource: &Resource, name: &str) -> boo
     refers(&workload["spec"], holders(resource), &|reference| is_named(reference, name))
 }
 
-/// True if any string in the spec of a custom resource is `name` or ends in `/name`, or if it has no spec.
-pub(crate) fn may_name(custom: &Value, name: &str) -> bool {
+/// True if any string in the spec of a custom resource is `name` or ends in `/name`. Some kinds have their settings
+/// beside `spec`, so only the type, the metadata and the status are left out.
+pub(crate) fn names(custom: &Value, name: &str) -> bool {
     fn has_name(value: &Value, name: &str) -> bool {
         text(value).rsplit('/').next() == Some(name)
             || items(value).iter().any(|item| has_name(item, name))
             || members(value).any(|(_, member)| has_name(member, name))
     }
-    custom["spec"].is_null() || has_name(&custom["spec"], name)
+    let is_setting = |member: &str| !matches!(member, "apiVersion" | "kind" | "metadata" | "status");
+    members(custom).any(|(member, value)| is_setting(member) && has_name(value, name))
+}
+
+/// Like [`names`], for a cached object. If that has no spec, the cache may have dropped it.
+pub(crate) fn may_name(custom: &Value, name: &str) -> bool {
+    custom["spec"].is_null() || names(custom, name)
 }
 
 /// The members of a Pod's spec that refer to an object of this kind.

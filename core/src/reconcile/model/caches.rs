@@ -5,6 +5,7 @@ use super::server::{Id, Kind};
 use super::world::Setup;
 use crate::object::{DynamicObject, Key, Meta, Obj, Object, Resource, Version};
 use crate::operator::Readiness;
+use crate::operator::children::ownerless_index_value;
 use crate::operator::children::{ImmutableField, Parent, is_child_of, is_prunable_child_of, shared_managers};
 use crate::operator::readiness::{Clocks, Judge, ReadinessMemory};
 use crate::operator::rollout::is_restored_child_of;
@@ -178,10 +179,11 @@ impl Informers {
             return if is_leaving { Vec::new() } else { self.rollout.index_values(json) };
         }
         let mut values = shared_managers(object);
-        match object.metadata().owners().find(|owner| owner.controller) {
-            Some(owner) => values.push(owner.uid.to_string()),
-            None if is_prunable_child_of(object.metadata(), None) => values.push(ORPHAN.into()),
-            None => {}
+        if let Some(owner) = object.metadata().owners().find(|owner| owner.controller) {
+            values.push(owner.uid.to_string());
+        } else {
+            values.extend(is_prunable_child_of(object.metadata(), None).then(|| ORPHAN.into()));
+            values.extend(ownerless_index_value(object.key().namespace(), object.metadata()));
         }
         values
     }
@@ -321,6 +323,11 @@ impl ChildCache for Cache {
     }
     fn orphans(&self, parent: &Key, _: &str) -> Result<Vec<KeyAndObject>, Failure> {
         Ok(self.indexed(ORPHAN, |child| is_restored_child_of(parent.borrowed(), child.key())))
+    }
+    fn possible_children(&self, parent: &Parent, namespaces: &BTreeSet<&str>) -> Result<BTreeSet<Key>, Failure> {
+        let queries = parent.index_queries(namespaces);
+        let children = queries.iter().flat_map(|it| self.indexed(it, |child| parent.may_have(child.metadata())));
+        Ok(children.map(|(key, _)| key).collect())
     }
     fn unwanted(&self, parent: &Parent, is_wanted: &dyn Fn(&Key) -> bool) -> Result<Vec<Unwanted>, Failure> {
         let controlled = self.indexed(&parent.reference.uid, |child| !parent.leaves(child.metadata()));

@@ -8,7 +8,7 @@
 //! | The oracles | `safety`, `harm`, `progress` and `cleanups`; `known_faults` has their exceptions |
 //! | The recording | `recorder` and `transcript` |
 //! | The histories | `random`, and the particular ones in `deletions`, `features`, `rollouts` and `tenants` |
-//! | The histories with a `script` | `scripted_pruning`, `scripted_sharing` and `scripted_status` |
+//! | The histories with a `script` | `scripted_pruning`, `scripted_retention`, `scripted_sharing` and `scripted_status` |
 //!
 //! `MODEL_SEEDS=100..5000` runs other random histories. A failure prints its history. `MODEL_RECORD` turns on the
 //! [`recorder`].
@@ -34,6 +34,7 @@ mod rollouts;
 mod safety;
 mod script;
 mod scripted_pruning;
+mod scripted_retention;
 mod scripted_scaling;
 mod scripted_sharing;
 mod scripted_status;

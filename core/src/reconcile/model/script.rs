@@ -83,8 +83,13 @@ pub(super) fn dropped_version() -> Value {
 impl World {
     /// Gives the reconciler these calls, and runs the parent without an edit.
     pub(super) fn play(&mut self, calls: impl IntoIterator<Item = Call>) {
-        self.script.as_mut().unwrap().calls = calls.into_iter().collect();
+        self.script_next(calls);
         self.run_again();
+    }
+
+    /// Gives the reconciler these calls, and does not run it.
+    pub(super) fn script_next(&mut self, calls: impl IntoIterator<Item = Call>) {
+        self.script.as_mut().unwrap().calls = calls.into_iter().collect();
     }
 
     /// Runs the parent, and its retries for half a minute.

@@ -178,9 +178,9 @@ fn remains_after_failure_elsewhere(cluster_child: &Id, contents: Value) -> [[boo
 }
 
 #[test]
-fn unwanted_namespace_spares_only_its_configuration_after_a_failure_elsewhere() {
+fn unwanted_namespace_spares_its_configuration_and_policy_after_a_failure_elsewhere() {
     let namespace = Id::new(Kind::Namespace, "", "tenant");
-    assert_eq!(remains_after_failure_elsewhere(&namespace, json!({})), [[true, false], [false, false]]);
+    assert_eq!(remains_after_failure_elsewhere(&namespace, json!({})), [[true, true], [false, false]]);
 }
 
 #[test]

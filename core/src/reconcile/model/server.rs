@@ -29,11 +29,14 @@ pub(super) enum Kind {
     Claim,
     ClusterRole,
     Engine,
+    Job,
+    Quota,
+    LimitRange,
     Parent,
 }
 
 impl Kind {
-    pub(super) const ALL: [Kind; 11] = [
+    pub(super) const ALL: [Kind; 14] = [
         Kind::ConfigMap,
         Kind::StatefulSet,
         Kind::Service,
@@ -44,6 +47,9 @@ impl Kind {
         Kind::Claim,
         Kind::ClusterRole,
         Kind::Engine,
+        Kind::Job,
+        Kind::Quota,
+        Kind::LimitRange,
         Kind::Parent,
     ];
 
@@ -61,6 +67,9 @@ impl Kind {
             Kind::Claim => CLAIMS,
             Kind::ClusterRole => Resource::cluster("rbac.authorization.k8s.io", "v1", "clusterroles", "ClusterRole"),
             Kind::Engine => Resource::cluster("example.org", "v1", "engines", "Engine"),
+            Kind::Job => Resource::namespaced("batch", "v1", "jobs", "Job"),
+            Kind::Quota => Resource::namespaced("", "v1", "resourcequotas", "ResourceQuota"),
+            Kind::LimitRange => Resource::namespaced("", "v1", "limitranges", "LimitRange"),
             Kind::Parent => Resource::namespaced("example.com", "v1", "apps", "App"),
         }
     }

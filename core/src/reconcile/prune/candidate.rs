@@ -73,8 +73,10 @@ pub(super) enum Keep {
     Copy,
     /// Deleting it may delete data.
     HoldsData,
-    /// An unwanted workload, unwanted data that stays, or an idle workload with the option `keep` may still use it.
+    /// An unwanted workload, unwanted data that stays, or a workload whose dependence is tolerated may still use it.
     UserRemains,
+    /// It limits the Pods of an unwanted Namespace that still exists.
+    NamespaceRemains,
     /// A wanted workload is not ready, so its old Pods may still use it.
     WorkloadUnready,
     /// The Pods of this workload cannot start without it.
@@ -121,18 +123,13 @@ impl PruneCandidate {
             // This adds advice to the error of the failed apply.
             Keep::NotReached => machine.run.children.leave_unreached(),
             Keep::MayBeReplaced | Keep::NearFailure | Keep::NotPrunable | Keep::Copy => {}
-            Keep::UserRemains | Keep::WorkloadUnready | Keep::UsedByPod => {}
+            Keep::UserRemains | Keep::NamespaceRemains | Keep::WorkloadUnready | Keep::UsedByPod => {}
         }
         self.decision = PruneAction::Keep(why);
     }
 
     pub(super) fn is_deletion(&self) -> bool {
         matches!(self.decision, PruneAction::Delete(_))
-    }
-
-    /// True if a failed apply keeps it. The later steps do not look at such a candidate.
-    pub(super) fn is_kept_after_failure(&self) -> bool {
-        matches!(self.decision, PruneAction::Keep(Keep::MayBeReplaced | Keep::NearFailure | Keep::NotReached))
     }
 
     /// True for a ConfigMap, a Secret or a ServiceAccount.

@@ -1,20 +1,22 @@
 //! [`Decide`]: finds the candidates, and sends the reads that the decisions about them need. It writes no child.
 //!
 //! ```text
-//! ReadingSkipped ─► Reading, each undecided one ─► AwaitingSlot ─► GuardingClaims ─► FindingVolumes ─► ListingPods
-//!                                                      └─► done, if the parent is being deleted
+//! ReadingSkipped ─► Reading, each undecided one ─► FindingWorkloads ─► AwaitingSlot ─► done, if the parent is being deleted
+//!                                                                         └─► GuardingClaims ─► FindingVolumes ─► ListingPods
 //! ```
 //!
 //! After `Reading`, a decision can only change to `Keep`. The whole pruning fails, before any child is written, if
 //! the rollout has no slot for a deletion, if a claim of a StatefulSet to delete is being deleted, or if a read fails.
-//! Neither a forbidden list nor a 404 for a child counts as a failure.
+//! A 404 for a child does not count as a failure.
 
 use super::candidate::{Candidates, Keep, Part, PruneAction, PruneCandidate};
+use super::namespace_guards::keep_namespace_guards;
 use super::partial_failure::keep_after_failure;
 use super::pod_references::KeepPodReferences;
-use super::retention::{keep_data_and_configuration, keep_inputs_of_idle_workloads};
+use super::retention::{keep_data_and_configuration, keep_tolerated_inputs};
 use super::skipped::ReadSkipped;
 use super::volume_owners::FindVolumeOwners;
+use super::workloads::{FindWorkloads, StayingWorkload};
 use crate::object::Key;
 use crate::operator::children::{ApplyRequest, Stored};
 use crate::operator::rollout::RolloutEvent;
@@ -25,6 +27,8 @@ use crate::reconcile::memory::Spared;
 use crate::reconcile::{AskRollout, ChildRef, Failure, Machine, Procedure, Unwanted};
 use alloc::collections::BTreeSet;
 use alloc::string::String;
+use alloc::vec::Vec;
+use core::mem;
 use core::task::{Poll, ready};
 
 /// The first half of a pruning.
@@ -32,9 +36,10 @@ pub(super) enum Decide {
     ReadingSkipped(ReadSkipped),
     /// Holds the index of the candidate.
     Reading(usize),
-    AwaitingSlot(Option<AskRollout>),
-    GuardingClaims(GuardClaims),
-    FindingVolumes(FindVolumeOwners),
+    FindingWorkloads(FindWorkloads),
+    AwaitingSlot(Option<AskRollout>, Vec<StayingWorkload>),
+    GuardingClaims(GuardClaims, Vec<StayingWorkload>),
+    FindingVolumes(FindVolumeOwners, Vec<StayingWorkload>),
     ListingPods(KeepPodReferences),
 }
 
@@ -56,21 +61,25 @@ impl Decide {
                     candidates[*index].decision = ready!(decide_from_response(machine, &mut candidates[*index]))?;
                     read_next(machine, candidates, *index + 1)?
                 }
-                Decide::AwaitingSlot(rollout) => {
+                Decide::FindingWorkloads(search) => {
+                    let workloads = ready!(search.advance(machine))?;
+                    Decide::AwaitingSlot(require_slot(machine, candidates, &workloads)?, workloads)
+                }
+                Decide::AwaitingSlot(rollout, workloads) => {
                     ready!(rollout.advance(machine))?;
                     if machine.parent.is_terminating {
                         return Poll::Ready(Ok(()));
                     }
-                    Decide::GuardingClaims(guard_prunable_sets(machine, candidates))
+                    Decide::GuardingClaims(guard_prunable_sets(machine, candidates), mem::take(workloads))
                 }
-                Decide::GuardingClaims(guard) => {
+                Decide::GuardingClaims(guard, workloads) => {
                     ready!(guard.advance(machine))?;
-                    Decide::FindingVolumes(FindVolumeOwners::start(machine, candidates))
+                    Decide::FindingVolumes(FindVolumeOwners::start(machine, candidates), mem::take(workloads))
                 }
-                Decide::FindingVolumes(search) => {
+                Decide::FindingVolumes(search, workloads) => {
                     let volume_owners = ready!(search.advance(machine))?;
-                    keep_data_and_configuration(machine, candidates, &volume_owners)?;
-                    Decide::ListingPods(KeepPodReferences::start(machine, candidates)?)
+                    keep_data_and_configuration(machine, candidates, workloads, &volume_owners)?;
+                    Decide::ListingPods(KeepPodReferences::start(machine, candidates, mem::take(workloads)))
                 }
                 Decide::ListingPods(references) => return references.advance(machine, candidates),
             };
@@ -116,13 +125,13 @@ pub(super) fn shared_candidates(machine: &Machine<'_>) -> Result<Candidates, Fai
 }
 
 /// True if the reconciler wants this object, through any of the informers that hold its resource.
-fn is_wanted(machine: &Machine<'_>, kind: usize, key: &Key) -> bool {
+pub(super) fn is_wanted(machine: &Machine<'_>, kind: usize, key: &Key) -> bool {
     let resource = machine.caches.kind(kind).resource();
     let mut same = machine.caches.kinds().filter(|(_, other)| is_same_resource(other.resource(), resource));
     same.any(|(kind, _)| machine.run.children.is_wanted(&ChildRef { kind, key: key.clone() }))
 }
 
-/// Reads the next undecided candidate from the index `first` on. After the last one, it asks the rollout for a slot.
+/// Reads the next undecided candidate from the index `first` on. After the last one, it looks for the workloads.
 fn read_next(machine: &mut Machine<'_>, candidates: &mut Candidates, first: usize) -> Result<Decide, Failure> {
     let undecided = (first..candidates.len()).find(|index| matches!(candidates[*index].decision, PruneAction::Read));
     if let Some(index) = undecided {
@@ -137,14 +146,23 @@ fn read_next(machine: &mut Machine<'_>, candidates: &mut Candidates, first: usiz
         }
     }
 
+    FindWorkloads::start(machine, candidates).map(Decide::FindingWorkloads)
+}
+
+/// Keeps what may rightly stay for ever, and asks the rollout for a slot if any other candidate is to be deleted.
+fn require_slot(
+    machine: &mut Machine<'_>,
+    candidates: &mut Candidates,
+    workloads: &[StayingWorkload],
+) -> Result<Option<AskRollout>, Failure> {
     if !machine.parent.is_terminating {
-        keep_inputs_of_idle_workloads(machine, candidates)?;
+        keep_tolerated_inputs(machine, candidates, workloads);
+        keep_namespace_guards(machine, candidates)?;
     }
 
     // A child that is kept later needs the slot too, so that a release which has forgotten it stops early.
     let needs_slot = candidates.iter().any(PruneCandidate::is_deletion) && !machine.run.is_deselected();
-    let rollout = if needs_slot { AskRollout::require_slot(machine, RolloutEvent::Prune)? } else { None };
-    Ok(Decide::AwaitingSlot(rollout))
+    if needs_slot { AskRollout::require_slot(machine, RolloutEvent::Prune) } else { Ok(None) }
 }
 
 /// Takes the response to a read of `candidate`, and decides from it. A child with another uid counts as gone.

@@ -24,7 +24,8 @@
 //! | is another client's copy of a child | `Keep(Copy)` | `Parent::leftover` |
 //! | is being deleted already | `AwaitDeletion` | `Parent::leftover` |
 //! | may hold data, and `may_prune` does not allow its kind | `Keep(HoldsData)` | `retention.rs` |
-//! | is configuration that only idle workloads with `keep` require | `Keep(UserRemains)` | `retention.rs` |
+//! | limits the Pods of an unwanted Namespace that still exists | `Keep(NamespaceRemains)` | `namespace_guards.rs` |
+//! | is configuration that only idle workloads require, or that a custom child names | `Keep(UserRemains)` | `workloads.rs` |
 //! | is configuration beside an unwanted workload, or unwanted data that stays | `Keep(UserRemains)` | `retention.rs` |
 //! | is configuration beside a wanted workload that is not ready | `Keep(WorkloadUnready)` | `retention.rs` |
 //! | is configuration that a workload's template requires | `Keep(RequiredBy)` | `retention.rs` |
@@ -34,8 +35,8 @@
 //!
 //! *Configuration* is a ConfigMap, a Secret or a ServiceAccount. The rows from `HoldsData` to `PodsUnknown` apply only
 //! to a `Reconciler` whose parent is not being deleted. Once it is, copies and objects without a marker count as
-//! children, because the garbage collector would delete them anyway. A workload is *idle* if it is scaled to zero, or
-//! is a custom resource.
+//! children, because the garbage collector would delete them anyway. A workload is *idle* if it is not wanted, and is
+//! scaled to zero, being deleted, an unfinished Job or a custom resource.
 //!
 //! [`Decide`] makes all decisions first. This file then carries them out, one candidate after the other:
 //!
@@ -53,12 +54,14 @@ mod candidate;
 mod confirm;
 mod decide;
 mod left_claims;
+mod namespace_guards;
 mod notes;
 mod partial_failure;
 mod pod_references;
 mod retention;
 mod skipped;
 mod volume_owners;
+mod workloads;
 
 pub(super) use partial_failure::{NOT_REACHED_ADVICE, is_partial_failure};
 

@@ -7,7 +7,8 @@
 //! the status of its workload, which runs the parent again.
 
 use super::candidate::{Candidates, Keep, PruneAction, PruneCandidate};
-use super::retention::{may_use, wanted_workloads};
+use super::retention::may_use;
+use super::workloads::StayingWorkload;
 use crate::object::Resource;
 use crate::operator::children::{is_built_in_group, mentions, requires};
 use crate::operator::json::hash;
@@ -15,9 +16,8 @@ use crate::operator::pods::Workload;
 use crate::operator::view::{PodView, metadata};
 use crate::reconcile::machine::StepResult;
 use crate::reconcile::reads::Reads;
-use crate::reconcile::{ChildRef, ChildState, Failure, Machine, Request};
+use crate::reconcile::{ChildRef, Machine, Request};
 use alloc::string::String;
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::task::{Poll, ready};
 use serde_json::Value;
@@ -33,35 +33,38 @@ pub(super) struct KeepPodReferences {
 
 /// The Pods of one workload.
 struct PodList {
-    workload: Arc<ChildState>,
+    workload: StayingWorkload,
     selector: String,
 }
 
 impl KeepPodReferences {
     /// Chooses the workloads to list, and keeps what an earlier reconcile has found in use.
-    pub(super) fn start(machine: &mut Machine<'_>, candidates: &mut Candidates) -> Result<Self, Failure> {
+    pub(super) fn start(
+        machine: &mut Machine<'_>,
+        candidates: &mut Candidates,
+        workloads: Vec<StayingWorkload>,
+    ) -> Self {
         if !candidates.iter().any(|candidate| is_at_risk(machine, candidate)) {
-            return Ok(KeepPodReferences::default());
+            return KeepPodReferences::default();
         }
-        let this = KeepPodReferences::choose_lists(machine, candidates)?;
+        let this = KeepPodReferences::choose_lists(machine, candidates, workloads);
         this.keep_remembered(machine, candidates);
-        Ok(this)
+        this
     }
 
-    fn choose_lists(machine: &Machine<'_>, candidates: &Candidates) -> Result<Self, Failure> {
+    fn choose_lists(machine: &Machine<'_>, candidates: &Candidates, workloads: Vec<StayingWorkload>) -> Self {
         let mut lists = Vec::new();
         let mut versions: u64 = 0;
-        for child in possible_users(machine, candidates) {
-            let object = child.object()?;
-            let workload = Workload { kind: &machine.caches.resource(&child.id).kind, object: &object };
+        for child in workloads.into_iter().filter(|child| is_possible_user(machine, candidates, child)) {
+            let workload = Workload { kind: &machine.caches.resource(&child.id).kind, object: &child.object };
             // A sum, because a workload that was applied twice would cancel itself out of an XOR.
-            versions = versions.wrapping_add(hash(&metadata(&object).resource_version().into()));
+            versions = versions.wrapping_add(hash(&metadata(&child.object).resource_version().into()));
             // A plan replaces no Pod, so the current Pods count only if a real run would leave them too.
             if !machine.run.is_plan() || workload.may_use_earlier_template() {
-                lists.extend(workload.selector().map(|selector| PodList { workload: Arc::clone(&child), selector }));
+                lists.extend(workload.selector().map(|selector| PodList { workload: child, selector }));
             }
         }
-        Ok(KeepPodReferences { lists: Reads::last_to_first(lists), versions })
+        KeepPodReferences { lists: Reads::last_to_first(lists), versions }
     }
 
     /// Keeps each candidate that a Pod needed when the workloads had the same versions. Only configuration has
@@ -81,7 +84,7 @@ impl KeepPodReferences {
             let Some((list, pods)) = ready!(self.lists.next(machine, request, Machine::items_if_permitted))? else {
                 break;
             };
-            self.keep_references(machine, &list.workload, pods.as_deref(), candidates)?;
+            self.keep_references(machine, &list.workload, pods.as_deref(), candidates);
         }
         Poll::Ready(Ok(()))
     }
@@ -90,13 +93,12 @@ impl KeepPodReferences {
     fn keep_references(
         &self,
         machine: &mut Machine<'_>,
-        child: &ChildState,
+        child: &StayingWorkload,
         pods: Option<&[Value]>,
         candidates: &mut Candidates,
-    ) -> Result<(), Failure> {
+    ) {
         let caches = machine.caches;
-        let object = child.object()?;
-        let workload = Workload { kind: &caches.resource(&child.id).kind, object: &object };
+        let workload = Workload { kind: &caches.resource(&child.id).kind, object: &child.object };
         let may_list_pods = pods.is_some();
         let pods = pods.unwrap_or_default();
 
@@ -111,16 +113,14 @@ impl KeepPodReferences {
                 candidate.keep(machine, Keep::PodsUnknown { workload: child.id.clone(), may_list_pods });
             }
         }
-        Ok(())
     }
 }
 
-/// The wanted workloads of built-in kinds whose Pods could refer to configuration that is about to be deleted.
-fn possible_users(machine: &Machine<'_>, candidates: &Candidates) -> Vec<Arc<ChildState>> {
-    let mut workloads = wanted_workloads(machine);
-    workloads.retain(|child| is_built_in_group(&machine.caches.resource(&child.id).group) && !child.is_planned);
-    workloads.retain(|child| candidates.iter().any(|candidate| is_at_risk_for(machine, &child.id, candidate)));
-    workloads
+/// True for a workload of a built-in kind whose Pods could refer to configuration that is about to be deleted.
+fn is_possible_user(machine: &Machine<'_>, candidates: &Candidates, workload: &StayingWorkload) -> bool {
+    is_built_in_group(&machine.caches.resource(&workload.id).group)
+        && !workload.is_planned()
+        && candidates.iter().any(|candidate| is_at_risk_for(machine, &workload.id, candidate))
 }
 
 /// True if one of the `pods` of `workload`, or its replacement, needs the object of this `resource` and `name`.

@@ -220,7 +220,8 @@ macro_rules! __reconciler {
                 ///
                 /// Otherwise a PersistentVolumeClaim, PersistentVolume, StatefulSet, Namespace, CustomResourceDefinition or
                 /// create-only Secret or ConfigMap that is no longer applied stays, and its parent is not ready until someone deletes it.
-                /// So does a custom resource that owns a claim, or a StatefulSet with claim templates.
+                /// So does a custom resource that owns a claim, or a StatefulSet with claim templates. While a Namespace
+                /// that is no longer applied exists, its NetworkPolicies, ResourceQuotas and LimitRanges stay too.
                 ///
                 /// Only the group and plural of `U` count. For a kind that you manage as `DynamicObject`, name it with
                 /// `impl_object!` on a struct that has only `metadata`.
@@ -229,17 +230,19 @@ macro_rules! __reconciler {
                 ///
                 /// By default, an unwanted ConfigMap, Secret or ServiceAccount stays while any of these is true:
                 ///
-                /// - One of the parent's workloads is not ready, or is still being pruned.
-                /// - A Pod of one of those workloads needs it in order to start.
+                /// - A workload that you apply or skip is not ready, or an unwanted one is still being pruned.
+                /// - A Pod of one of the parent's workloads needs it in order to start.
                 /// - A Pod that keeps an older template refers to it in a volume, a variable or a pull secret, even as
                 ///   optional. Examples are a Pod behind a StatefulSet's `partition`, and a Pod of a CronJob's running
                 ///   Job.
                 /// - A child that holds data is left over, because that data may need it.
-                /// - It is required by a custom resource, or by a workload that is scaled to zero, which only stays for
-                ///   `.keep()`. The parent can still be ready, and a rollout does not wait for this.
-                /// - Any other workload's current template still requires it, even if you no longer apply that workload
-                ///   and it only stays for `.keep()`. Waiting cannot help in this last case, so `Ready` is false with
+                /// - A custom child has its name anywhere in its spec. Or an unfinished Job, or a workload that is scaled to
+                ///   zero, requires it and is no longer applied. The parent can still be ready, and a rollout does not wait.
+                /// - Any other workload's current template still requires it. Waiting cannot help, so `Ready` is false with
                 ///   `LeftoverChild`. Apply the child again, or correct the template.
+                ///
+                /// The parent's workloads include those with `.keep()` or `.outlive_parent()`, and those that were restored
+                /// without an owner. If a workload or its Pods cannot be read, nothing is pruned, and `Ready` says why.
                 pub fn may_prune<U: Object>(mut self) -> Self {
                     const { assert!(!U::DYNAMIC, "this type has no resource of its own") };
                     let resource: Resource = U::resource();

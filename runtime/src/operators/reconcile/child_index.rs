@@ -1,19 +1,20 @@
 //! [`Objects`]: finds the children of a parent in an informer's cache, through one index.
 //!
-//! The index has four sorts of values. The first three rows exclude each other, and the first that applies decides. The
-//! values of the last row are added to those.
+//! The index has five sorts of values. The first three rows exclude each other, and the first that applies decides. The
+//! values of the last two rows are added to those.
 //!
 //! | The object | Its values | Queried by |
 //! |---|---|---|
-//! | has a controlling owner | the owner's uid | `children`, `unwanted` |
+//! | has a controlling owner | the owner's uid | `children`, `possible_children`, `unwanted` |
 //! | is a prunable child, as after a restore from a backup | `restored…`, with parts of its key | `orphans` |
 //! | is a kept child that does not record where its parent is | `unlocated/NAMESPACE` | `unlocated_parents` |
+//! | is any child without an owner | `ownerless/NAMESPACE/`, and its parent's name if it has that | `possible_children` |
 //! | is a `DynamicObject` with shared fields | the field manager of each parent that has some | `shared` |
 
 use crate::base::error::Error;
 use crate::informers::informer::InformerHandle;
 use informer_core::__private::children::{
-    Parent, is_child_of, is_prunable_child_of, shared_managers, unlocated_parent,
+    Parent, is_child_of, is_prunable_child_of, ownerless_index_value, shared_managers, unlocated_parent,
 };
 use informer_core::__private::reconcile::{Cached, KeyAndObject, Unwanted};
 use informer_core::__private::rollout::{is_restored_child_of, restored_index_query, restored_index_values};
@@ -21,6 +22,7 @@ use informer_core::object::Meta;
 use informer_core::{DynamicObject, Key, Obj, Object};
 use serde::Serialize;
 use std::any::Any;
+use std::collections::BTreeSet;
 
 /// Shared by all controllers and shards that manage the informer's kind.
 const OWNER_INDEX: &str = "informer:controller-uid";
@@ -31,6 +33,7 @@ pub(super) trait Objects: Send + Sync {
     fn get(&self, key: &Key) -> Option<Box<dyn Cached>>;
     fn children(&self, parent_uid: &str, manager: &str) -> Result<Vec<KeyAndObject>, Error>;
     fn orphans(&self, parent: &Key, manager: &str) -> Result<Vec<KeyAndObject>, Error>;
+    fn possible_children(&self, parent: &Parent, namespaces: &BTreeSet<&str>) -> Result<BTreeSet<Key>, Error>;
     fn unwanted(&self, parent: &Parent, is_wanted: &dyn Fn(&Key) -> bool) -> Result<Vec<Unwanted>, Error>;
     fn shared(&self, manager: &str) -> Result<Vec<Key>, Error>;
     /// The uids that the kept children in this namespace name without saying where to find them.
@@ -47,12 +50,16 @@ pub(super) fn add_index<K: Object>(informer: &InformerHandle<K>) {
 
 fn index_values<K: Object>(child: &Obj<K>) -> Vec<String> {
     let metadata = child.metadata();
-    let mut values = match metadata.owners().find(|owner| owner.controller) {
+    let owner = metadata.owners().find(|owner| owner.controller);
+    let mut values = match &owner {
         Some(owner) => vec![owner.uid.to_string()],
         None if is_prunable_child_of(metadata, None) => restored_index_values(child.key()),
         None if unlocated_parent(metadata).is_some() => vec![unlocated(child.key().namespace())],
         None => Vec::new(),
     };
+    if owner.is_none() {
+        values.extend(ownerless_index_value(child.key().namespace(), metadata));
+    }
     if let Some(object) = (&**child as &dyn Any).downcast_ref::<DynamicObject>() {
         values.extend(shared_managers(object));
     }
@@ -87,6 +94,24 @@ impl<K: Object + Serialize> Objects for InformerHandle<K> {
             .filter(is_similar)
             .map(|child| (child.key().to_key(), Box::new(child.clone()) as _))
             .collect())
+    }
+
+    fn possible_children(&self, parent: &Parent, namespaces: &BTreeSet<&str>) -> Result<BTreeSet<Key>, Error> {
+        let index = self.by_index_of::<String>(OWNER_INDEX)?;
+        let mut keys = BTreeSet::new();
+        for query in parent.index_queries(namespaces) {
+            for child in index.try_get(&query)?.iter() {
+                if parent.may_have(child.metadata()) {
+                    keys.insert(child.key().to_key());
+                }
+            }
+        }
+        for child in self.0.store.undecodable().iter() {
+            if parent.may_have(child.metadata()) {
+                keys.insert(child.key().clone());
+            }
+        }
+        Ok(keys)
     }
 
     fn unwanted(&self, parent: &Parent, is_wanted: &dyn Fn(&Key) -> bool) -> Result<Vec<Unwanted>, Error> {

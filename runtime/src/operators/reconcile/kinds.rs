@@ -20,6 +20,7 @@ use informer_core::time::{Duration, Time};
 use informer_core::{DynamicObject, Key, Object, Resource};
 use serde::Serialize;
 use std::any::TypeId;
+use std::collections::BTreeSet;
 
 /// One kind of children of one controller.
 pub(crate) struct ChildKind {
@@ -129,6 +130,10 @@ impl ChildCache for ChildKind {
 
     fn orphans(&self, parent: &Key, manager: &str) -> Result<Vec<KeyAndObject>, Failure> {
         Ok(self.objects.orphans(parent, manager)?)
+    }
+
+    fn possible_children(&self, parent: &Parent, namespaces: &BTreeSet<&str>) -> Result<BTreeSet<Key>, Failure> {
+        Ok(self.objects.possible_children(parent, namespaces)?)
     }
 
     fn unwanted(&self, parent: &Parent, is_wanted: &dyn Fn(&Key) -> bool) -> Result<Vec<Unwanted>, Failure> {

@@ -128,11 +128,11 @@ pub trait ChildCache: Send + Sync {
     fn immutable_fields(&self) -> Option<Vec<ImmutableField>>;
 }
 
-/// The cache of claims. Nothing waits for it, and it stays empty without the permission.
+/// The cache of claims. Nothing waits for it.
 pub trait ClaimCache {
     /// Returns a claim that has a volume, and runs `parent` when the claim of this name changes.
     fn get(&self, parent: &Key, claim: &Key) -> Option<Claim>;
-    /// True until the first list of this namespace has arrived or was refused.
+    /// True until the first list of this namespace has arrived.
     fn is_loading(&self, namespace: &str) -> bool;
 }
 

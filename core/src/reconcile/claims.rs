@@ -1,8 +1,7 @@
 //! [`GuardClaims`]: reads the PersistentVolumeClaims of a StatefulSet before a step that could replace its Pods.
 //!
 //! A claim that someone has deleted still exists while a Pod uses it, so replacing that Pod would lose the data. The
-//! step then fails, and the reconcile ends like one that has no slot. Without the permission to list claims, the step
-//! goes ahead.
+//! step then fails, and the reconcile ends like one that has no slot. It also fails if a claim cannot be read.
 
 use super::caches::ChildRef;
 use super::failure::Failure;
@@ -59,8 +58,7 @@ impl Procedure for GuardClaims {
     type Output = ();
 
     fn advance(&mut self, machine: &mut Machine<'_>) -> StepResult<()> {
-        while let Some((usage, items)) = ready!(self.unread.next(machine, list_by_name, Machine::items_if_permitted))? {
-            let Some(items) = items else { break };
+        while let Some((usage, items)) = ready!(self.unread.next(machine, list_by_name, Machine::items))? {
             if let Some(claim) = items.first().and_then(Claim::read) {
                 self.found.push((usage, claim));
             }

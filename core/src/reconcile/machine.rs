@@ -198,17 +198,17 @@ impl Machine<'_> {
         Poll::Ready(decode_masked(&ready!(self.response())?, FieldMask::ALL))
     }
 
-    /// The list in the response, or `None` if an optional permission is missing. The manager warns about that.
-    pub(super) fn list_if_permitted(&mut self) -> StepResult<Option<Value>> {
-        Poll::Ready(match ready!(self.object()) {
+    /// The items of the list in the response.
+    pub(super) fn items(&mut self) -> StepResult<Vec<Value>> {
+        self.object().map_ok(into_items)
+    }
+
+    /// Like [`items`](Self::items), or `None` after a 403. That does not show an empty list, so no deletion may follow.
+    pub(super) fn items_if_permitted(&mut self) -> StepResult<Option<Vec<Value>>> {
+        Poll::Ready(match ready!(self.items()) {
             Err(failure) if failure.is_forbidden() => Ok(None),
             result => result.map(Some),
         })
-    }
-
-    /// The items of [`list_if_permitted`](Self::list_if_permitted).
-    pub(super) fn items_if_permitted(&mut self) -> StepResult<Option<Vec<Value>>> {
-        self.list_if_permitted().map_ok(|list| list.map(into_items))
     }
 
     /// The object in the response, or `None` if there is none with this uid.

@@ -2,8 +2,8 @@
 
 use super::namespace::{Namespace, output, wait_for};
 use super::postgres::{self, IMAGE, NEXT_IMAGE, commit_row, works};
+use crate::one_way::Db;
 use crate::one_way::claims::{commands, engine_crd, engines, owned_by};
-use crate::one_way::{Db, log};
 use informer_tokio::prelude::*;
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::Secret;
@@ -234,25 +234,4 @@ fn database_of_another_operator_is_not_pruned() {
     works(&namespace, "orders").unwrap();
     namespace.kubectl("delete engine orders");
     await_reason(&namespace, "shop", "Ready", "Ready");
-}
-
-#[test]
-#[ignore = "needs a real node"]
-fn old_role_gets_one_warning_and_protection_begins_with_the_permission() {
-    log::capture_warnings();
-    let namespace = Namespace::new("no-claims-role");
-    let operator = first_release(&namespace);
-    namespace.install(&operator);
-    let mut role = namespace.get(&format!("role/{}", namespace.name));
-    role["rules"].as_array_mut().unwrap().retain(|rule| rule["resources"] != json!(["persistentvolumeclaims"]));
-    namespace.try_kubectl("replace -f -", &role.to_string()).unwrap();
-    let _replica = namespace.start(&operator);
-    create(&namespace, &["orders"]);
-    assert_eq!(namespace.condition("db/orders", "DataIntactNotes"), Value::Null);
-    let warnings = log::lines_with(&[&namespace.name, "persistentvolumeclaims"]);
-    assert_eq!(warnings.len(), 1, "{warnings:#?}");
-
-    namespace.kubectl("delete pvc --all --wait=false");
-    namespace.install(&operator);
-    await_reason(&namespace, "orders", "Ready", "ClaimDeleted");
 }

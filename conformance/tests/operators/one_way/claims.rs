@@ -217,15 +217,17 @@ fn restart_keeps_the_alarm_until_the_claims_are_listed() {
 }
 
 #[test]
-fn forbidden_claims_block_no_upgrade() {
+fn forbidden_claims_withhold_an_upgrade_until_they_can_be_read() {
     let mut shop = Shop::with(json!({}));
     shop.stop();
     shop.site.cluster.inject(Fault::fail(403).resource(CLAIMS).always());
     shop.release("v2");
-    shop.assert_silent();
-    assert_eq!([shop.image("a"), shop.reason("a", "DataIntactNotes")], ["v2", "Recorded"]);
-    let operator = shop.site.operator().controller(|dbs| declare(dbs).reconcile(|db, cx| reconcile(db, cx, "v3")));
-    assert!(shop.site.plan(&operator).is_complete());
+    shop.site.await_ready("a", "False ReconcileFailed");
+    assert_eq!([shop.image("a"), shop.reason("a", "DataIntactNotes")], ["v1", "Recorded"]);
+
+    shop.site.cluster.clear_faults();
+    shop.site.await_ready("a", "True Ready");
+    assert_eq!(shop.image("a"), "v2");
     shop.stop();
 }
 

@@ -31,10 +31,8 @@ mod live {
         assert!(site.events("held").iter().all(|event| !event.starts_with("LeftoverChild")));
 
         site.cluster.inject(Fault::fail(403).method("GET").resource("pods").always());
-        state("new", "third");
-        let is_explained =
-            |event: &String| event.contains("ConfigMap second") && event.ends_with("needs `list` on Pods");
-        until("the Event", || site.events("held").iter().any(is_explained));
+        site.create("held", json!({"config": "new", "token": "third"}));
+        site.await_ready("held", "False ReconcileFailed");
         assert!(exists("old") && exists("second"));
         site.cluster.clear_faults();
     }

@@ -68,7 +68,7 @@ fn data_and_configuration_in_use_are_kept() {
 }
 
 #[test]
-fn input_of_a_running_pod_is_kept_without_polling_unless_pods_may_not_be_listed() {
+fn input_of_a_running_pod_is_kept_without_polling_and_while_pods_may_not_be_listed() {
     let site = Site::simulated();
     let running = site.run(&site.operator().controller(|dbs| declare(dbs).reconcile(reconcile)));
     let keeps_input_after = |edit| {
@@ -88,7 +88,9 @@ fn input_of_a_running_pod_is_kept_without_polling_unless_pods_may_not_be_listed(
 
     site.cluster.inject(Fault::fail(403).method("GET").resource("pods").always());
     assert!(keeps_input_after(json!({"unrelated": true})), "it has listed although the workload is the same");
-    assert!(!keeps_input_after(json!({"image": "next"})));
+    site.edit("db", json!({"image": "next"}));
+    site.await_ready("db", "False ReconcileFailed");
+    assert!(site.get("configmaps", "db").is_object());
 }
 
 #[test]

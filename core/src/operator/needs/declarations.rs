@@ -3,7 +3,7 @@
 use super::Severity::{Blocking, NotReady, Optional, Warning};
 use super::{KindUse, Need, Needs, Reason, Severity};
 use crate::object::{Key, Resource};
-use crate::operator::children::is_built_in_group;
+use crate::operator::children::{Retention, is_built_in_group, is_workload};
 use crate::operator::pods;
 use crate::operator::volumes::{CLAIMS, STATEFUL_SETS, is_stateful_set};
 use alloc::format;
@@ -75,11 +75,7 @@ impl Needs {
                 self.add_optional(resource, &["list"], kind, why);
             }
         }
-        let is_cron_job = |kind: &&KindUse| kind.resource.group == "batch" && kind.resource.plural == "cronjobs";
-        for kind in controller.children.iter().filter(is_cron_job) {
-            let why = format!("the controller {} checks what the Pods of its CronJobs use", controller.name);
-            self.add_optional(pods::PODS, &["list"], kind, why);
-        }
+        self.add_pod_checks(controller);
         for kind in &controller.fetched {
             let does = format!("fetches {}", kind.resource);
             self.add_watch(kind, &because(NotReady, &does));
@@ -121,13 +117,30 @@ impl Needs {
         self.add_need(&Need::new(LEASES, &["delete"]), &namespace, &because(Optional));
     }
 
+    /// Pruning lists Pods before it deletes a ConfigMap, a Secret or a ServiceAccount.
+    fn add_pod_checks(&mut self, controller: &ControllerUse) {
+        let has_configuration =
+            controller.children.iter().any(|it| Retention::of(&it.resource) == Retention::WhileInUse);
+        let severity = if has_configuration { NotReady } else { Optional };
+        let declaration = format!("the controller {} checks what its Pods use before it prunes", controller.name);
+        let reason = Reason { severity, declaration };
+        for kind in
+            controller.children.iter().filter(|it| is_workload(&it.resource) && is_built_in_group(&it.resource.group))
+        {
+            self.add_need(&Need::new(pods::PODS, &["list"]), &kind.namespaces, &reason);
+        }
+    }
+
     fn add_volume_checks(&mut self, controller: &str, children: &KindUse) {
-        let why = format!("the controller {controller} protects the volumes of its {}", children.resource);
+        let declaration = format!("the controller {controller} protects the volumes of its {}", children.resource);
+        // As for its writes, an optional kind that is not installed must not stop a release.
+        let reason = Reason { severity: if children.is_optional { Warning } else { NotReady }, declaration };
+        let mut add = |resource, verbs| self.add_need(&Need::new(resource, verbs), &children.namespaces, &reason);
         if is_stateful_set(&children.resource) {
-            self.add_optional(CLAIMS, &["list", "watch"], children, why);
+            add(CLAIMS, &["list", "watch"][..]);
         } else if !is_built_in_group(&children.resource.group) {
-            self.add_optional(CLAIMS, &["list"], children, why.clone());
-            self.add_optional(STATEFUL_SETS, &["list"], children, why);
+            add(CLAIMS, &["list"]);
+            add(STATEFUL_SETS, &["list"]);
         }
     }
 

@@ -99,6 +99,24 @@ fn severity_is_the_highest_of_the_declarations() {
 }
 
 #[test]
+fn lists_that_protect_children_are_required() {
+    let needs = |kinds: &[(&str, &str)]| {
+        let children =
+            kinds.iter().map(|(group, plural)| kind(Resource::dynamic(group, "v1", plural, "", true), &["a"]));
+        needs_of(&ControllerUse { children: children.collect(), ..controller(&["a"]) })
+    };
+    let set = needs(&[("apps", "statefulsets")]);
+    assert_eq!(severity(&set, "persistentvolumeclaims", "list"), Some(Severity::NotReady));
+    assert_eq!(severity(&set, "pods", "list"), Some(Severity::Optional), "it has no configuration to prune");
+    assert_eq!(severity(&needs(&[("batch", "cronjobs"), ("", "secrets")]), "pods", "list"), Some(Severity::NotReady));
+
+    let custom = needs(&[("example.org", "databases"), ("", "secrets")]);
+    assert_eq!(severity(&custom, "persistentvolumeclaims", "list"), Some(Severity::NotReady));
+    assert_eq!(severity(&custom, "statefulsets", "list"), Some(Severity::NotReady));
+    assert_eq!(severity(&custom, "pods", "list"), None);
+}
+
+#[test]
 fn events_of_cluster_scoped_parents_and_abandoned_cleanups_have_their_namespaces() {
     let parents = Some(kind(NODES, &[""]));
     let needs = needs_of(&ControllerUse { parents, has_cleanup_deadline: true, ..ControllerUse::default() });

@@ -54,10 +54,7 @@ impl World {
     }
 
     /// Lists the claims or the StatefulSets of a namespace, with those that the Databases own.
-    pub(super) fn list_volumes(&self, kind: Kind, namespace: &str) -> Result<Vec<Value>, u16> {
-        if !self.setup.lists_volumes {
-            return Err(403);
-        }
+    pub(super) fn list_volumes(&self, kind: Kind, namespace: &str) -> Vec<Value> {
         let mut list = Vec::new();
         for (id, object) in self.server.objects.iter().filter(|(id, _)| id.key.namespace() == namespace) {
             if id.kind == kind {
@@ -68,13 +65,13 @@ impl World {
                 list.push(Id::new(kind, HOME, id.key.name()).with(contents));
             }
         }
-        Ok(list)
+        list
     }
 
-    /// True for a Database with volumes, unless the program allows pruning it, or its role hides the volumes.
+    /// True for a Database with volumes, unless the program allows pruning it.
     pub(super) fn protects_volumes_of(&self, id: &Id) -> bool {
         let has_volumes = Database::of(id).is_some_and(|database| database != Database::Stateless);
-        has_volumes && self.setup.lists_volumes && !self.setup.may_prune_databases
+        has_volumes && !self.setup.may_prune_databases
     }
 
     /// Deletes the Database that `ready` names as a leftover, and fails if that is a false alarm.

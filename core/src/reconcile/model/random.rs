@@ -47,8 +47,7 @@ fn with_features(setup: Setup, seed: u64) -> Setup {
         zones: [true, true, false],
         passwords: 1,
         token: [Token::Unused, Token::Mounted][rng.below(2) as usize],
-        // Without the permission, a held Pod rightly keeps every Secret.
-        has_partition: rng.below(2) == 0 && setup.lists_pods,
+        has_partition: rng.below(2) == 0,
         phases: if sees_status { 3 } else { 0 },
         ..Spec::default()
     };
@@ -57,6 +56,8 @@ fn with_features(setup: Setup, seed: u64) -> Setup {
         habit: habits[rng.below(habits.len() as u64) as usize],
         is_cluster_scoped: rng.below(3) != 0,
         has_finalizer: true,
+        // Pruning the token needs the permission.
+        lists_pods: true,
         diagnoses: rng.below(4) == 0,
         sees_status,
         ..setup
@@ -72,7 +73,6 @@ fn with_deletions(setup: Setup, seed: u64) -> Setup {
         spec: Spec { databases, address: Some(1), ..setup.spec },
         has_databases: true,
         may_prune_databases: rng.below(5) == 0,
-        lists_volumes: rng.below(6) != 0,
         prunes_other_namespaces: goes_on && rng.below(2) == 0,
         cleanup_deadline: [None, Some(30), Some(300), Some(300)][rng.below(4) as usize].map(Duration::from_secs),
         has_retired_finalizer: rng.below(3) == 0,

@@ -46,7 +46,7 @@ impl World {
         let is_write = is_write(run, &request);
         match if can_fail { self.below(48) } else { u64::MAX } {
             0 => Err(500),
-            1 if is_write => Err(403),
+            1 if is_write || matches!(request, Request::List { may_be_stale: false, .. }) => Err(403),
             2 if is_write => Err(409),
             3 if is_write => {
                 self.late.push(LateRequest { run: Rc::clone(run), request });
@@ -111,8 +111,8 @@ impl World {
                 let objects = match &*resource.plural {
                     "pods" if !self.setup.lists_pods => return Err(403),
                     "pods" => self.list_pods(index(&Key::new("", labels.trim_start_matches("app=")))),
-                    "persistentvolumeclaims" if fields.is_empty() => self.list_volumes(Kind::Claim, namespace)?,
-                    "statefulsets" => self.list_volumes(Kind::StatefulSet, namespace)?,
+                    "persistentvolumeclaims" if fields.is_empty() => self.list_volumes(Kind::Claim, namespace),
+                    "statefulsets" => self.list_volumes(Kind::StatefulSet, namespace),
                     "persistentvolumeclaims" => {
                         let claim = Id::new(Kind::Claim, namespace, fields.trim_start_matches("metadata.name="));
                         Vec::from_iter(self.server.read(&claim).ok().map(Rc::unwrap_or_clone))

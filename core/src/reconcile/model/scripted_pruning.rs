@@ -83,21 +83,19 @@ fn copy_of_a_child_stays_until_its_parent_is_deleted() {
 
 #[test]
 fn configuration_stays_while_no_pod_shows_what_an_earlier_template_names() {
-    for (lists_pods, hint) in [(true, "no Pod shows that now"), (false, "needs `list` on Pods")] {
-        let old = config_map(HOME, "old");
-        let set = Id::new(Kind::StatefulSet, HOME, "set");
-        let workload = Call::Apply(Child::new(stateful_set(&set, "new")));
-        let mut world = World::new(0, Setup { lists_pods, ..scripted() });
-        world.play([apply(&old), workload.clone()]);
-        world.tamper(&set, updated_replicas(1));
-        world.play([workload]);
-        assert!(world.exists(&old) && world.is_ready(0));
-        assert_eq!(world.count_events("LeftoverChild", hint), 1);
+    let old = config_map(HOME, "old");
+    let set = Id::new(Kind::StatefulSet, HOME, "set");
+    let workload = Call::Apply(Child::new(stateful_set(&set, "new")));
+    let mut world = World::new(0, scripted());
+    world.play([apply(&old), workload.clone()]);
+    world.tamper(&set, updated_replicas(1));
+    world.play([workload]);
+    assert!(world.exists(&old) && world.is_ready(0));
+    assert_eq!(world.count_events("LeftoverChild", "no Pod shows that now"), 1);
 
-        world.tamper(&set, updated_replicas(2));
-        world.run_again();
-        assert!(!world.exists(&old));
-    }
+    world.tamper(&set, updated_replicas(2));
+    world.run_again();
+    assert!(!world.exists(&old));
 }
 
 #[test]

@@ -1,8 +1,8 @@
-//! Scripted histories for what stays as long as a workload or a Namespace does.
+//! Scripted histories for what stays as long as a workload or a Namespace does, and for reads that pruning is refused.
 
 use super::app::HOME;
 use super::incidents::Incident;
-use super::script::{Call, apply, scripted};
+use super::script::{ALWAYS, Call, apply, forbidden, scripted};
 use super::server::{Id, Kind};
 use super::world::{Setup, World};
 use crate::operator::children::Child;
@@ -168,4 +168,56 @@ fn policy_and_limits_stay_as_long_as_their_unwanted_namespace() {
         world.delete(&left);
         assert_eq!(remaining(&world), [0; 3]);
     }
+}
+
+#[test]
+fn forbidden_list_of_pods_keeps_the_secret_in_use() {
+    for count in [1, ALWAYS] {
+        let old = secret("old");
+        let new = Call::Apply(workload(&set(), "new"));
+        let mut world = World::new(0, scripted());
+        world.tenants[0].held_template = Some(template("old"));
+        world.play([apply(&old), new.clone()]);
+        world.tamper(&set(), ready_status());
+        world.reject("/pods?", count, forbidden());
+        world.play([new]);
+        assert!(world.exists(&old));
+        world.assert_ready_says(if count == 1 { "Ready" } else { "ReconcileFailed" }, "");
+    }
+}
+
+#[test]
+fn forbidden_list_of_volumes_keeps_the_database() {
+    for (name, list) in [("files", "/persistentvolumeclaims?"), ("sql", "/statefulsets?"), ("cache", "/statefulsets?")]
+    {
+        let database = Id::new(Kind::Database, HOME, name);
+        let mut world = World::new(0, scripted());
+        world.play([apply(&database)]);
+        world.reject(list, ALWAYS, forbidden());
+        world.play([]);
+        assert!(world.exists(&database));
+        world.assert_ready_says("ReconcileFailed", "does not allow it");
+
+        world.end_rejections();
+        world.run_again();
+        assert_eq!(world.exists(&database), name != "cache");
+    }
+}
+
+#[test]
+fn forbidden_list_of_claims_withholds_the_update_of_a_stateful_set() {
+    let with_claims = |secret| {
+        let spec = json!({"template": template(secret), "volumeClaimTemplates": [{"metadata": {"name": "data"}}]});
+        Call::Apply(Child::new(set().with(json!({"spec": spec}))))
+    };
+    let mut world = World::new(0, scripted());
+    world.play([with_claims("old")]);
+    world.reject("/persistentvolumeclaims?", ALWAYS, forbidden());
+    world.play([with_claims("new")]);
+    assert_eq!(world.server.get(&set())["spec"]["template"], template("old"));
+    world.assert_ready_says("ReconcileFailed", "does not allow it");
+
+    world.end_rejections();
+    world.run_again();
+    assert_eq!(world.server.get(&set())["spec"]["template"], template("new"));
 }

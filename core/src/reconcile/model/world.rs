@@ -55,8 +55,6 @@ pub(super) struct Setup {
     pub(super) has_databases: bool,
     pub(super) may_prune_databases: bool,
     pub(super) may_prune_secrets: bool,
-    /// The operator may list all claims and StatefulSets of a namespace.
-    pub(super) lists_volumes: bool,
     pub(super) prunes_other_namespaces: bool,
     pub(super) cleanup_deadline: Option<Duration>,
     /// Each parent is created with the finalizer of an earlier release.
@@ -90,7 +88,6 @@ impl Default for Setup {
             has_databases: false,
             may_prune_databases: false,
             may_prune_secrets: false,
-            lists_volumes: true,
             prunes_other_namespaces: false,
             cleanup_deadline: None,
             has_retired_finalizer: false,

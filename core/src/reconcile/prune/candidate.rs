@@ -84,7 +84,7 @@ pub(super) enum Keep {
     /// A Pod or its replacement needs it.
     UsedByPod,
     /// An earlier template of this workload may name it, and no Pod shows that template.
-    PodsUnknown { workload: ChildRef, may_list_pods: bool },
+    PodsUnknown(ChildRef),
 }
 
 impl From<Leftover> for PruneAction {
@@ -114,9 +114,9 @@ impl PruneCandidate {
         match &why {
             Keep::HoldsData => report_in_ready(machine, kept("it may hold data; delete it if it is no longer needed")),
             Keep::RequiredBy(workload) => report_in_ready(machine, kept(&format!("{} requires it", name(workload)))),
-            Keep::PodsUnknown { workload, may_list_pods } => {
-                let hint = if *may_list_pods { "no Pod shows that now" } else { "checking that needs `list` on Pods" };
-                let message = kept(&format!("an earlier template of {} may name it; {hint}", name(workload)));
+            Keep::PodsUnknown(workload) => {
+                let message =
+                    kept(&format!("an earlier template of {} may name it; no Pod shows that now", name(workload)));
                 machine.run.warn_later(Readiness::failed("LeftoverChild", message));
                 machine.run_after(WAITING_INTERVAL);
             }

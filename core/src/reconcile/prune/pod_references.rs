@@ -81,26 +81,24 @@ impl KeepPodReferences {
     pub(super) fn advance(&mut self, machine: &mut Machine<'_>, candidates: &mut Candidates) -> StepResult<()> {
         let request = |list: &PodList| Request::pods_of(&list.workload.id.key, list.selector.clone(), false);
         while candidates.iter().any(|candidate| is_at_risk(machine, candidate)) {
-            let Some((list, pods)) = ready!(self.lists.next(machine, request, Machine::items_if_permitted))? else {
+            let Some((list, pods)) = ready!(self.lists.next(machine, request, Machine::items))? else {
                 break;
             };
-            self.keep_references(machine, &list.workload, pods.as_deref(), candidates);
+            self.keep_references(machine, &list.workload, &pods, candidates);
         }
         Poll::Ready(Ok(()))
     }
 
-    /// Decides from the Pods of `child`. `pods` is `None` without the permission to list them.
+    /// Decides from the Pods of `child`.
     fn keep_references(
         &self,
         machine: &mut Machine<'_>,
         child: &StayingWorkload,
-        pods: Option<&[Value]>,
+        pods: &[Value],
         candidates: &mut Candidates,
     ) {
         let caches = machine.caches;
         let workload = Workload { kind: &caches.resource(&child.id).kind, object: &child.object };
-        let may_list_pods = pods.is_some();
-        let pods = pods.unwrap_or_default();
 
         for candidate in candidates {
             if !is_at_risk_for(machine, &child.id, candidate) {
@@ -110,7 +108,7 @@ impl KeepPodReferences {
                 machine.memory.child(&candidate.id).used_by_pod_at = Some(self.versions);
                 candidate.keep(machine, Keep::UsedByPod);
             } else if workload.may_use_earlier_template() && !workload.shows_earlier_templates(pods) {
-                candidate.keep(machine, Keep::PodsUnknown { workload: child.id.clone(), may_list_pods });
+                candidate.keep(machine, Keep::PodsUnknown(child.id.clone()));
             }
         }
     }

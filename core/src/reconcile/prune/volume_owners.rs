@@ -1,7 +1,7 @@
 //! [`FindVolumeOwners`]: finds the unwanted custom resources that hold data, such as another operator's database.
 //!
 //! Such a resource owns a PersistentVolumeClaim, or a StatefulSet with claims, which the garbage collector would delete
-//! with it. Without the permission to list those, it counts as holding no data.
+//! with it.
 
 use super::candidate::Candidates;
 use crate::object::Resource;
@@ -53,8 +53,7 @@ impl Procedure for FindVolumeOwners {
 
     fn advance(&mut self, machine: &mut Machine<'_>) -> StepResult<Self::Output> {
         let request = |list: &List| Request::by_fields(list.resource.clone(), &list.namespace, String::new(), false);
-        while let Some((list, objects)) = ready!(self.lists.next(machine, request, Machine::list_if_permitted))? {
-            let objects = objects.unwrap_or_default();
+        while let Some((list, objects)) = ready!(self.lists.next(machine, request, Machine::object))? {
             let owners = self.suspects.iter().filter(|uid| owns_volumes(uid, &list.resource, &objects));
             self.owners.extend(owners.cloned());
         }

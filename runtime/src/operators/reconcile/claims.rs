@@ -50,6 +50,6 @@ impl ClaimCache for Claims {
             Some(namespaces) => namespaces.is_ready(namespace),
             None => status.synced.load(Ordering::Acquire),
         };
-        !has_listed && !status.is_refused()
+        !has_listed
     }
 }

@@ -221,3 +221,44 @@ fn forbidden_list_of_claims_withholds_the_update_of_a_stateful_set() {
     world.run_again();
     assert_eq!(world.server.get(&set())["spec"]["template"], template("new"));
 }
+
+/// Stops applying the Secret `old`. `interfere` runs just before the request that deletes it, which gets a conflict.
+fn survives_conflict(interfere: impl FnOnce(&mut World)) -> bool {
+    let old = secret("old");
+    let new = Call::Apply(workload(&set(), "new"));
+    let mut world = World::new(0, scripted());
+    world.play([apply(&old), new.clone()]);
+    world.tamper(&set(), ready_status());
+    world.run_again();
+
+    world.script_next([new]);
+    world.enqueue(0);
+    let is_deleting = |world: &World| {
+        let mut runs = world.leader.tasks.iter().map(|task| &task.run);
+        runs.any(|run| {
+            run.outbox.borrow().iter().any(|it| super::transcript::request(run, &it.request).starts_with("DELETE"))
+        })
+    };
+    while !is_deleting(&world) {
+        assert!(world.step());
+    }
+    world.tamper(&old, json!({"metadata": {"labels": {"touched": "yes"}}}));
+    interfere(&mut world);
+    while !world.leader.tasks.is_empty() {
+        world.step();
+    }
+    world.exists(&old)
+}
+
+#[test]
+fn pruning_begins_again_after_a_conflict() {
+    assert!(!survives_conflict(|_| {}));
+    assert!(survives_conflict(|world| world.tenants[0].held_template = Some(template("old"))), "a Pod needs it");
+    assert!(survives_conflict(|world| world.happen(Incident::Edit, 0)), "the new spec may want it");
+    assert!(survives_conflict(|world| {
+        let marker = world.server.get(&secret("old"))["metadata"]["annotations"]["informer-child"].as_str().unwrap();
+        let hash = marker.split(' ').nth(2).unwrap();
+        let create_only = marker.replace(hash, "0000000000000000");
+        world.tamper(&secret("old"), json!({"metadata": {"annotations": {"informer-child": create_only}}}));
+    }));
+}

@@ -166,10 +166,7 @@ fn require_slot(
 }
 
 /// Takes the response to a read of `candidate`, and decides from it. A child with another uid counts as gone.
-pub(super) fn decide_from_response(
-    machine: &mut Machine<'_>,
-    candidate: &mut PruneCandidate,
-) -> StepResult<PruneAction> {
+fn decide_from_response(machine: &mut Machine<'_>, candidate: &mut PruneCandidate) -> StepResult<PruneAction> {
     let decision = match candidate.part {
         Part::SharedFields => {
             candidate.stored = ready!(machine.object_if_found())?.map_or(Stored::Missing, Stored::Read);

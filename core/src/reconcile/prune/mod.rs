@@ -42,9 +42,10 @@
 //!
 //! ```text
 //! Deciding ─► Deleting, FixingOwner or RemovingFields ─► Finishing ─► TellingRollout
-//!                ▲──── Rereading ◄──── conflict ─┘
+//!    ▲──────────────────────────────── conflict ─┘
 //! ```
 //!
+//! After a conflict, pruning begins again and reads the candidates from the server, because the change may affect any row.
 //! The first removal of a child, of fields or of notes waits for `ConfirmingParent`.
 //!
 //! The library has two other deletions. `operator/children/apply/recreate.rs` deletes a wanted child to change an
@@ -79,7 +80,7 @@ use alloc::string::String;
 use candidate::{Candidates, PruneAction, PruneCandidate, Scope};
 use confirm::{check_same_kinds, confirm_parent, not_pruned};
 use core::task::{Poll, ready};
-use decide::{Decide, all_candidates, decide_from_response, shared_candidates};
+use decide::{Decide, all_candidates, shared_candidates};
 use left_claims::warn_of_left_claims;
 use notes::{forget_unwanted_children, may_forget_children, unwanted_notes};
 
@@ -91,7 +92,7 @@ pub struct Prune {
     state: State,
     /// The result of `ConfirmingParent`.
     parent: Option<ConfirmedParent>,
-    /// How many conflicts the first candidate has had.
+    /// How often it has begun again.
     conflicts: u32,
     /// The last child that still exists after its deletion, because of a finalizer or a grace period.
     terminating: Option<ChildRef>,
@@ -106,7 +107,6 @@ enum State {
     },
     FixingOwner,
     RemovingFields(Box<SharedApply>),
-    Rereading,
     /// The candidates are done. Awaits the patch that removes notes, if one was sent.
     Finishing,
     TellingRollout(Option<AskRollout>),
@@ -142,10 +142,7 @@ impl Prune {
     }
 
     fn start(machine: &mut Machine<'_>, scope: Scope) -> Result<Self, Failure> {
-        let mut candidates = match scope {
-            Scope::Unwanted | Scope::AllChildren => all_candidates(machine)?,
-            Scope::SharedFields => shared_candidates(machine)?,
-        };
+        let mut candidates = find_candidates(machine, scope)?;
         if !machine.run.calls.are_all_finished() && !is_partial_failure(machine) {
             return Err(Failure::Refused(not_pruned(machine, "a call of apply_child has failed, or was not awaited")));
         }
@@ -182,7 +179,6 @@ impl Prune {
                 (PruneAction::Keep(_) | PruneAction::Read | PruneAction::Done, _) => {}
             }
             self.candidates.pop_front();
-            self.conflicts = 0;
         }
         self.after_last_candidate(machine)
     }
@@ -193,19 +189,10 @@ impl Prune {
         machine: &mut Machine<'_>,
         result: Result<PruneAction, Failure>,
     ) -> Result<State, Failure> {
-        let candidate = &mut self.candidates[0];
-        candidate.decision = match result {
-            // A child that has lost the option `keep` was not checked for data, so it is left to the next pruning.
-            Ok(PruneAction::Delete(_)) if !candidate.is_deletion() => {
-                let key = &candidate.id.key;
-                let message = format!("the child {key} has changed on the server, so it was not deleted");
-                self.first_failure.get_or_insert(Failure::TryAgain(message));
-                PruneAction::Done
-            }
+        self.candidates[0].decision = match result {
             Ok(decision) => decision,
             Err(failure) if failure.is(ErrorClass::Conflict) && self.conflicts < MAX_CONFLICTS => {
-                self.conflicts += 1;
-                return Ok(machine.send_for_child(&candidate.id, ApplyRequest::GetChild, State::Rereading));
+                return self.begin_again(machine);
             }
             Err(failure) => {
                 self.first_failure.get_or_insert(failure);
@@ -213,6 +200,18 @@ impl Prune {
             }
         };
         self.write_next(machine)
+    }
+
+    /// Discards every decision, and the confirmation of the parent. The conflict shows that the cache is outdated.
+    fn begin_again(&mut self, machine: &mut Machine<'_>) -> Result<State, Failure> {
+        self.conflicts += 1;
+        self.parent = None;
+        self.terminating = None;
+        self.candidates = find_candidates(machine, self.scope)?;
+        for candidate in self.candidates.iter_mut().filter(|candidate| candidate.is_deletion()) {
+            candidate.decision = PruneAction::Read;
+        }
+        Ok(State::Deciding(Decide::start(machine, &mut self.candidates)))
     }
 
     fn after_last_candidate(&mut self, machine: &mut Machine<'_>) -> Result<State, Failure> {
@@ -284,10 +283,6 @@ impl Procedure for Prune {
                     }
                     self.after_request(machine, result.map(|_| PruneAction::Done))?
                 }
-                State::Rereading => {
-                    let result = ready!(decide_from_response(machine, &mut self.candidates[0]));
-                    self.after_request(machine, result)?
-                }
                 State::Finishing => {
                     ready!(machine.completion())?;
                     machine.run.children.finish_pruning();
@@ -298,6 +293,13 @@ impl Procedure for Prune {
                 State::Done => return Poll::Ready(Ok(())),
             };
         }
+    }
+}
+
+fn find_candidates(machine: &mut Machine<'_>, scope: Scope) -> Result<Candidates, Failure> {
+    match scope {
+        Scope::Unwanted | Scope::AllChildren => all_candidates(machine),
+        Scope::SharedFields => shared_candidates(machine),
     }
 }
 

@@ -76,6 +76,10 @@ fn add_cached_children(
             if applied.contains(&ObjectId::new(cache.resource(), &key)) {
                 continue;
             }
+            if ownership == Ownership::Orphaned {
+                // Without an owner reference, its change or deletion would not run the parent.
+                cache.watch(&parent.key, &key);
+            }
             let id = child_id(&parent.key, cache.resource(), &key);
             let fields = object.masked(ROLLOUT_CHILD_FIELDS)?;
             let mut stored = StoredChild::new(id, cache.resource(), &fields);

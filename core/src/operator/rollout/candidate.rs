@@ -101,6 +101,7 @@ pub struct StoredChild {
     /// The hash in its annotation; `None` for a Job, which comes and goes by itself.
     pub(super) hash: Option<u64>,
     pub(super) is_workload: bool,
+    pub(super) is_custom: bool,
     pub(super) has_pods: bool,
     /// It is of a kind into which reconcilers copy what they read.
     pub(super) takes_inputs: bool,
@@ -114,6 +115,7 @@ impl StoredChild {
             is_ready: true,
             hash: (resource.kind != "Job").then(|| content_hash(object).unwrap_or_default()),
             is_workload: keeps_running(resource),
+            is_custom: !is_built_in_group(&resource.group),
             has_pods: keeps_running(resource) && !WorkloadView(object).is_scaled_to_zero(),
             takes_inputs: is_workload(resource) || ["Secret", "ConfigMap"].contains(&&*resource.kind),
             ..StoredChild::default()
@@ -208,6 +210,12 @@ impl Candidate {
 
     pub(super) fn lacks_workload(&self) -> bool {
         self.has_built_in_workload_kind && !self.has_workload()
+    }
+
+    /// True if only custom resources without an owner stand for its workloads. The restore may have left out the real one.
+    pub(super) fn may_lack_workload(&self) -> bool {
+        let mut workloads = self.children.iter().filter(|child| child.is_workload);
+        self.has_built_in_workload_kind && workloads.all(|child| child.is_custom && child.is_orphan)
     }
 
     pub(super) fn running_workloads(&self) -> u64 {

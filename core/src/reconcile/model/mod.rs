@@ -7,7 +7,7 @@
 //! | The operator | `app` and `reconciler` are the user's code; `caches`, `driver` and `leader` take the runtime's place |
 //! | The oracles | `safety`, `harm`, `progress` and `cleanups`; `known_faults` has their exceptions |
 //! | The recording | `recorder` and `transcript` |
-//! | The histories | `random`, and the particular ones in `deletions`, `features`, `rollouts` and `tenants` |
+//! | The histories | `random`, and the particular ones in `deletions`, `features`, `restores`, `rollouts` and `tenants` |
 //! | The histories with a `script` | `scripted_pruning`, `scripted_retention`, `scripted_sharing` and `scripted_status` |
 //!
 //! `MODEL_SEEDS=100..5000` runs other random histories. A failure prints its history. `MODEL_RECORD` turns on the
@@ -30,6 +30,7 @@ mod random;
 mod reconciler;
 mod recorder;
 mod requests;
+mod restores;
 mod rollouts;
 mod safety;
 mod script;

@@ -31,6 +31,8 @@ impl Case<'_> {
             (AWAITING_REPAIR, format!("{child} is missing, and is not created"))
         } else if self.parent.lacks_workload() {
             (AWAITING_REPAIR, "it has no workload, and gets none".into())
+        } else if self.parent.may_lack_workload() {
+            (AWAITING_REPAIR, "it may have been restored without its workload, and is not checked".into())
         } else if self.parent.has_stopped_workload(notes) {
             (AWAITING_REPAIR, "a workload was scaled to zero, and is not started".into())
         } else if notes.was_failing {

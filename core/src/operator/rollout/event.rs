@@ -14,6 +14,8 @@ pub(crate) enum RolloutEvent {
     MayRollOut,
     Write(ChildWrite),
     Prune,
+    /// Prunes only ConfigMaps, Secrets and ServiceAccounts, each of which stays while a workload or a Pod needs it.
+    PruneConfiguration,
     /// The reconcile has ended, and was refused nothing.
     End(RolloutEnding),
 }

@@ -5,7 +5,7 @@
 //! |---|---|
 //! | The cluster | `server`, `pods`, `stuck_pods`, `databases`, `requests`, `world` and `incidents` |
 //! | The operator | `app` and `reconciler` are the user's code; `caches`, `driver` and `leader` take the runtime's place |
-//! | The oracles | `safety`, `harm`, `progress` and `cleanups`; `known_faults` has their exceptions |
+//! | The oracles | `safety`, `harm`, `progress` and `cleanups` |
 //! | The recording | `recorder` and `transcript` |
 //! | The histories | `random`, and the particular ones in `deletions`, `features`, `restores`, `rollouts` and `tenants` |
 //! | The histories with a `script` | `scripted_pruning`, `scripted_retention`, `scripted_sharing` and `scripted_status` |
@@ -22,7 +22,6 @@ mod driver;
 mod features;
 mod harm;
 mod incidents;
-mod known_faults;
 mod leader;
 mod pods;
 mod progress;

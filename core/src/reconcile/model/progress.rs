@@ -122,9 +122,7 @@ impl World {
                 "truth: {index} is not ready"
             );
             assert!(
-                !set.is_null()
-                    || self.release.flaw == Some(Flaw::ForgetsWorkload)
-                    || self.may_be_ready_without_workload(index),
+                !set.is_null() || self.release.flaw == Some(Flaw::ForgetsWorkload),
                 "truth: {index} has no workload"
             );
             assert!(
@@ -207,10 +205,7 @@ impl World {
             self.enqueue(index);
         }
         self.run_for(1);
-        assert!(
-            self.writes == writes || is_restless(self) || self.may_write_at_rest(),
-            "a reconcile has written at rest"
-        );
+        assert!(self.writes == writes || is_restless(self), "a reconcile has written at rest");
     }
 
     /// Deleted parents go, and leave no shared label.

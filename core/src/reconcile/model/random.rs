@@ -146,14 +146,14 @@ fn stuck_pods(seed: u64) -> Deletions {
         2 => Setup { diagnoses: true, ..setup },
         _ => setup,
     };
-    let mut world = World::new(seed, Setup { allows_known_faults: true, ..setup });
+    let mut world = World::new(seed, setup);
     upgrade(&mut world);
     world.deletions
 }
 
 /// Children come and go, also during a good release. Then the parents are deleted.
 fn deletions(seed: u64) -> Deletions {
-    let setup = Setup { parents: 2, has_rollout: seed % 3 == 2, allows_known_faults: true, ..Setup::default() };
+    let setup = Setup { parents: 2, has_rollout: seed % 3 == 2, ..Setup::default() };
     let mut world = World::new(seed, with_deletions(with_features(setup, seed), seed));
     for release in [GOOD, Release { revision: "v3", template: 3, config: 2, flaw: None }] {
         world.deploy(release);

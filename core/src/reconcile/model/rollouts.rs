@@ -1,6 +1,6 @@
 //! Particular histories of rollouts, with exact numbers.
 
-use super::app::{GOOD, Release, Spec};
+use super::app::{GOOD, Release, Spec, Token};
 use super::incidents::Incident;
 use super::pods::{Flaw, START_SECONDS};
 use super::reconciler::{Habit, Mishap};
@@ -310,4 +310,16 @@ fn waiting_parent_rests_although_its_reconciler_ignores_the_refusal() {
         world.run_for(1);
         assert_eq!(*world.parent(1), before, "{incident:?}");
     }
+}
+
+#[test]
+fn secret_of_a_held_pod_takes_no_second_slot_while_its_workload_is_skipped() {
+    let spec = Spec { token: Token::Mounted, has_partition: true, ..Spec::default() };
+    let mut world = World::new(1, Setup { parents: 1, spec, ..Setup::default() });
+    world.happen(Incident::SetToken(Token::Revoked), 0);
+    world.run_for(HOUR);
+    world.happen(Incident::ToggleFreeze, 0);
+    world.deploy(Release { config: 2, ..NEXT });
+    world.assert_nothing_is_written_at_rest();
+    assert!(world.has_note(0, " skipped") && world.exists(&world.setup.app(0).token()));
 }

@@ -100,10 +100,7 @@ impl World {
             assert!(!self.protects_volumes_of(id), "safety: {name} was deleted with its volumes");
             self.deletions.services += usize::from(is_replaced);
             self.deletions.databases += usize::from(id.kind == Kind::Database);
-            assert!(
-                !self.is_mounted(index, name) || self.may_delete_mounted_secret(index),
-                "safety: a Pod needs {name}"
-            );
+            assert!(!self.is_mounted(index, name), "safety: a Pod needs {name}");
         }
         if *id == self.setup.app(index).password(0) && old["data"] != new["data"] {
             assert!(old.is_null() && self.tenants[index].password != Password::Lost, "safety: {name} was replaced");

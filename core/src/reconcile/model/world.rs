@@ -59,7 +59,6 @@ pub(super) struct Setup {
     pub(super) cleanup_deadline: Option<Duration>,
     /// Each parent is created with the finalizer of an earlier release.
     pub(super) has_retired_finalizer: bool,
-    pub(super) allows_known_faults: bool,
     /// The reconciler follows a [`Script`], and the controller declares every kind.
     pub(super) is_scripted: bool,
     /// The caches leave out the objects with the label [`HIDDEN`](super::caches::HIDDEN).
@@ -91,7 +90,6 @@ impl Default for Setup {
             prunes_other_namespaces: false,
             cleanup_deadline: None,
             has_retired_finalizer: false,
-            allows_known_faults: false,
             is_scripted: false,
             has_filter: false,
             owns_condition: true,

@@ -13,7 +13,7 @@ use super::candidate::{Candidates, Keep, Part, PruneAction, PruneCandidate};
 use super::namespace_guards::keep_namespace_guards;
 use super::partial_failure::keep_after_failure;
 use super::pod_references::KeepPodReferences;
-use super::retention::{keep_data_and_configuration, keep_tolerated_inputs};
+use super::retention::{is_replaceable_configuration, keep_data_and_configuration, keep_tolerated_inputs};
 use super::skipped::ReadSkipped;
 use super::volume_owners::FindVolumeOwners;
 use super::workloads::{FindWorkloads, StayingWorkload};
@@ -161,8 +161,15 @@ fn require_slot(
     }
 
     // A child that is kept later needs the slot too, so that a release which has forgotten it stops early.
-    let needs_slot = candidates.iter().any(PruneCandidate::is_deletion) && !machine.run.is_deselected();
-    if needs_slot { AskRollout::require_slot(machine, RolloutEvent::Prune) } else { Ok(None) }
+    let deletions = || candidates.iter().filter(|candidate| candidate.is_deletion());
+    if deletions().next().is_none() || machine.run.is_deselected() {
+        return Ok(None);
+    }
+    let is_configuration = deletions().all(|candidate| is_replaceable_configuration(machine, candidate));
+    AskRollout::require_slot(
+        machine,
+        if is_configuration { RolloutEvent::PruneConfiguration } else { RolloutEvent::Prune },
+    )
 }
 
 /// Takes the response to a read of `candidate`, and decides from it. A child with another uid counts as gone.

@@ -9,7 +9,7 @@
 //!
 //! | The parent | Its call | Its slot |
 //! |---|---|---|
-//! | calls `may_roll_out`, skips a child after its turn, and is neither held nor edited | goes ahead | needs none |
+//! | skips a child after its turn, is neither held nor edited, and calls `may_roll_out` or prunes configuration | goes ahead | needs none |
 //! | is at this revision, or is new and not held | goes ahead | needs none |
 //! | is released or in a turn that [goes on](Position), and has no deleted PVC | goes ahead | needs no new one |
 //! | corrects drift, which is not the revision's doing | goes ahead | needs none |
@@ -41,13 +41,14 @@ impl Case<'_> {
         let parent = self.parent;
         let write = if let RolloutEvent::Write(write) = event { Some(write) } else { None };
         // A parent that has given up its slot only because it skips a child has had its turn, so `may_roll_out` takes
-        // no new one. A later write of that child has to ask for one.
+        // no new one. Nor does the configuration that its turn has left for a Pod. A later write of that child has to
+        // ask for one.
         let has_skipped = self.state_for_this_revision().is_some_and(|state| state.notes.has_skipped);
         let only_skips = has_skipped && !parent.has_pending_edit() && !parent.is_held();
         // No turn goes on with a deleted PVC, because it would be given up again at the end of each reconcile.
         let may_go_on = |phase: &RolloutPhase| !(phase.is_changing() && parent.has_deleted_claim);
 
-        if only_skips && matches!(event, RolloutEvent::MayRollOut) {
+        if only_skips && matches!(event, RolloutEvent::MayRollOut | RolloutEvent::PruneConfiguration) {
             RolloutDecision { is_allowed: true, ..RolloutDecision::default() }
         } else if let Some(phase) = self.position.phase_without_new_slot().filter(may_go_on) {
             self.go_on(phase)

@@ -56,7 +56,10 @@ impl Census<'_> {
         let decision = match event {
             RolloutEvent::End(_) if parent.has_deleted_claim => case.stop_for_deleted_pvc(),
             RolloutEvent::End(ending) => case.end(ending),
-            RolloutEvent::MayRollOut | RolloutEvent::Write(_) | RolloutEvent::Prune => case.call(event),
+            RolloutEvent::MayRollOut
+            | RolloutEvent::Write(_)
+            | RolloutEvent::Prune
+            | RolloutEvent::PruneConfiguration => case.call(event),
         };
         let may_write_later = decision.write.as_ref().is_some_and(|state| case.may_write_later(state));
         RolloutDecision { may_write_later, ..decision }

@@ -64,7 +64,7 @@ impl Case<'_> {
     pub(super) fn withheld_input(&self, notes: &Notes, event: &RolloutEvent) -> Option<String> {
         match event {
             // Pruning begins when every wanted child has been applied.
-            RolloutEvent::Prune => None,
+            RolloutEvent::Prune | RolloutEvent::PruneConfiguration => None,
             RolloutEvent::Write(write) => self.input_of(write, notes).or_else(|| self.input_of_later_step(Some(write))),
             RolloutEvent::MayRollOut | RolloutEvent::End(_) => self.input_of_later_step(None),
         }

@@ -1,8 +1,7 @@
 //! [`GuardClaims`]: reads the PersistentVolumeClaims of a StatefulSet before a step that could replace its Pods.
 //!
 //! A claim that someone has deleted still exists while a Pod uses it, so replacing that Pod would lose the data. The
-//! step then fails, and the reconcile ends like one that has no slot. Without the permission to list claims, the step
-//! goes ahead.
+//! step then fails, and the reconcile ends like one that has no slot. It also fails if a claim cannot be read.
 
 use super::caches::ChildRef;
 use super::failure::Failure;
@@ -89,10 +88,7 @@ impl Procedure for GuardClaims {
     type Output = ();
 
     fn advance(&mut self, machine: &mut Machine<'_>) -> StepResult<()> {
-        while let Some((lookup, items)) =
-            ready!(self.unread.next(machine, Lookup::request, Machine::items_if_permitted))?
-        {
-            let Some(items) = items else { break };
+        while let Some((lookup, items)) = ready!(self.unread.next(machine, Lookup::request, Machine::items))? {
             self.found.extend(items.iter().filter_map(|item| lookup.usage_of(item).zip(Claim::read(item))));
         }
         let Some(instructions) = rescue(&mem::take(self).found) else { return Poll::Ready(Ok(())) };

@@ -30,8 +30,8 @@ fn object_is_created_read_updated_patched_and_deleted() {
         assert_eq!((patched.text(), patched.data.len()), ("3", 2));
 
         let with_uid = |uid: &str| Preconditions { uid: Some(uid.into()), resource_version: None };
-        assert!(block_on(client.api::<ConfigMap>().delete(&key, &with_uid("another"))).unwrap_err().is_conflict());
-        let gone = block_on(client.api::<ConfigMap>().delete(&key, &with_uid(&created.metadata.uid))).unwrap();
+        assert!(block_on(client.api::<ConfigMap>().delete(&key, with_uid("another"))).unwrap_err().is_conflict());
+        let gone = block_on(client.api::<ConfigMap>().delete(&key, with_uid(&created.metadata.uid))).unwrap();
         assert!(gone.is_gone() && gone.object().is_none(), "deleting a ConfigMap returns a Status");
         assert_eq!(gone.uid(), Some(&Uid::new(&created.metadata.uid)));
         let gone = block_on(client.api::<ConfigMap>().get(&key)).unwrap_err();

@@ -119,12 +119,12 @@ impl State {
 
     fn end(&mut self, verdict: &Verdict) {
         let Some(returned) = self.returned.take() else { return };
-        self.result = Some(returned.and(match verdict {
-            Verdict::Done | Verdict::RequeueAfter(_) => Ok(()),
-            // Everything was applied and pruned, but `Cache::MetadataOnly` cannot show the readiness of every kind.
-            Verdict::Retry(why) if why.contains("is ready: its informer caches only metadata") => Ok(()),
-            failure => Err(format!("{AFTER_RECONCILER}: {failure:?}")),
-        }));
+        // Everything was applied and pruned, but `Cache::MetadataOnly` cannot show the readiness of every kind.
+        let lacks_readiness =
+            matches!(verdict, Verdict::Retry(why) if why.contains("is ready: its informer caches only metadata"));
+        let is_complete = lacks_readiness || matches!(verdict, Verdict::Done | Verdict::RequeueAfter(_));
+        self.result =
+            Some(returned.and(if is_complete { Ok(()) } else { Err(format!("{AFTER_RECONCILER}: {verdict:?}")) }));
     }
 }
 
@@ -247,10 +247,13 @@ impl Scene {
         let state = Arc::clone(&self.state);
         let changes = Arc::clone(&self.changes);
         let options = FactoryOptions::observed(Arc::new(move |observed| {
-            match observed {
-                Observed::Reconcile(run) if run.key.name() == "parent" => state.lock().unwrap().end(&run.verdict),
-                Observed::ChildChanged { change, .. } => changes.lock().unwrap().push(change.to_string()),
-                _ => {}
+            if let Observed::Reconcile(run) = observed
+                && run.key.name() == "parent"
+            {
+                state.lock().unwrap().end(&run.verdict);
+            }
+            if let Observed::ChildChanged { change, .. } = observed {
+                changes.lock().unwrap().push(change.to_string());
             }
             let line = observed.to_string();
             if line.starts_with("controller of") || line.contains("ownerReferences") {

@@ -5,10 +5,10 @@
 //! |---|---|
 //! | The cluster | `server`, `pods`, `stuck_pods`, `databases`, `requests`, `world` and `incidents` |
 //! | The operator | `app` and `reconciler` are the user's code; `caches`, `driver` and `leader` take the runtime's place |
-//! | The oracles | `safety`, `harm`, `progress` and `cleanups`; `known_faults` has their exceptions |
+//! | The oracles | `safety`, `harm`, `progress` and `cleanups` |
 //! | The recording | `recorder` and `transcript` |
-//! | The histories | `random`, and the particular ones in `deletions`, `features`, `rollouts` and `tenants` |
-//! | The histories with a `script` | `scripted_claims`, `scripted_pruning`, `scripted_sharing` and `scripted_status` |
+//! | The histories | `random`, and the particular ones in `deletions`, `features`, `restores`, `rollouts` and `tenants` |
+//! | The histories with a `script` | The modules named `scripted_*` |
 //!
 //! `MODEL_SEEDS=100..5000` runs other random histories. A failure prints its history. `MODEL_RECORD` turns on the
 //! [`recorder`].
@@ -22,7 +22,6 @@ mod driver;
 mod features;
 mod harm;
 mod incidents;
-mod known_faults;
 mod leader;
 mod pods;
 mod progress;
@@ -30,11 +29,13 @@ mod random;
 mod reconciler;
 mod recorder;
 mod requests;
+mod restores;
 mod rollouts;
 mod safety;
 mod script;
 mod scripted_claims;
 mod scripted_pruning;
+mod scripted_retention;
 mod scripted_scaling;
 mod scripted_sharing;
 mod scripted_status;

@@ -47,8 +47,7 @@ fn with_features(setup: Setup, seed: u64) -> Setup {
         zones: [true, true, false],
         passwords: 1,
         token: [Token::Unused, Token::Mounted][rng.below(2) as usize],
-        // Without the permission, a held Pod rightly keeps every Secret.
-        has_partition: rng.below(2) == 0 && setup.lists_pods,
+        has_partition: rng.below(2) == 0,
         phases: if sees_status { 3 } else { 0 },
         ..Spec::default()
     };
@@ -57,6 +56,8 @@ fn with_features(setup: Setup, seed: u64) -> Setup {
         habit: habits[rng.below(habits.len() as u64) as usize],
         is_cluster_scoped: rng.below(3) != 0,
         has_finalizer: true,
+        // Pruning the token needs the permission.
+        lists_pods: true,
         diagnoses: rng.below(4) == 0,
         sees_status,
         ..setup
@@ -72,7 +73,6 @@ fn with_deletions(setup: Setup, seed: u64) -> Setup {
         spec: Spec { databases, address: Some(1), ..setup.spec },
         has_databases: true,
         may_prune_databases: rng.below(5) == 0,
-        lists_volumes: rng.below(6) != 0,
         prunes_other_namespaces: goes_on && rng.below(2) == 0,
         cleanup_deadline: [None, Some(30), Some(300), Some(300)][rng.below(4) as usize].map(Duration::from_secs),
         has_retired_finalizer: rng.below(3) == 0,
@@ -146,14 +146,14 @@ fn stuck_pods(seed: u64) -> Deletions {
         2 => Setup { diagnoses: true, ..setup },
         _ => setup,
     };
-    let mut world = World::new(seed, Setup { allows_known_faults: true, ..setup });
+    let mut world = World::new(seed, setup);
     upgrade(&mut world);
     world.deletions
 }
 
 /// Children come and go, also during a good release. Then the parents are deleted.
 fn deletions(seed: u64) -> Deletions {
-    let setup = Setup { parents: 2, has_rollout: seed % 3 == 2, allows_known_faults: true, ..Setup::default() };
+    let setup = Setup { parents: 2, has_rollout: seed % 3 == 2, ..Setup::default() };
     let mut world = World::new(seed, with_deletions(with_features(setup, seed), seed));
     for release in [GOOD, Release { revision: "v3", template: 3, config: 2, flaw: None }] {
         world.deploy(release);

@@ -55,13 +55,10 @@ pub(super) struct Setup {
     pub(super) has_databases: bool,
     pub(super) may_prune_databases: bool,
     pub(super) may_prune_secrets: bool,
-    /// The operator may list all claims and StatefulSets of a namespace.
-    pub(super) lists_volumes: bool,
     pub(super) prunes_other_namespaces: bool,
     pub(super) cleanup_deadline: Option<Duration>,
     /// Each parent is created with the finalizer of an earlier release.
     pub(super) has_retired_finalizer: bool,
-    pub(super) allows_known_faults: bool,
     /// The reconciler follows a [`Script`], and the controller declares every kind.
     pub(super) is_scripted: bool,
     /// The caches leave out the objects with the label [`HIDDEN`](super::caches::HIDDEN).
@@ -90,11 +87,9 @@ impl Default for Setup {
             has_databases: false,
             may_prune_databases: false,
             may_prune_secrets: false,
-            lists_volumes: true,
             prunes_other_namespaces: false,
             cleanup_deadline: None,
             has_retired_finalizer: false,
-            allows_known_faults: false,
             is_scripted: false,
             has_filter: false,
             owns_condition: true,

@@ -24,7 +24,8 @@
 //! | is another client's copy of a child | `Keep(Copy)` | `Parent::leftover` |
 //! | is being deleted already | `AwaitDeletion` | `Parent::leftover` |
 //! | may hold data, and `may_prune` does not allow its kind | `Keep(HoldsData)` | `retention.rs` |
-//! | is configuration that only idle workloads with `keep` require | `Keep(UserRemains)` | `retention.rs` |
+//! | limits the Pods of an unwanted Namespace that still exists | `Keep(NamespaceRemains)` | `namespace_guards.rs` |
+//! | is configuration that only idle workloads require, or that a custom child names | `Keep(UserRemains)` | `workloads.rs` |
 //! | is configuration beside an unwanted workload, or unwanted data that stays | `Keep(UserRemains)` | `retention.rs` |
 //! | is configuration beside a wanted workload that is not ready | `Keep(WorkloadUnready)` | `retention.rs` |
 //! | is configuration that a workload's template requires | `Keep(RequiredBy)` | `retention.rs` |
@@ -34,16 +35,17 @@
 //!
 //! *Configuration* is a ConfigMap, a Secret or a ServiceAccount. The rows from `HoldsData` to `PodsUnknown` apply only
 //! to a `Reconciler` whose parent is not being deleted. Once it is, copies and objects without a marker count as
-//! children, because the garbage collector would delete them anyway. A workload is *idle* if it is scaled to zero, or
-//! is a custom resource.
+//! children, because the garbage collector would delete them anyway. A workload is *idle* if it is not wanted, and is
+//! scaled to zero, being deleted, an unfinished Job or a custom resource.
 //!
 //! [`Decide`] makes all decisions first. This file then carries them out, one candidate after the other:
 //!
 //! ```text
 //! Deciding ─► Deleting, FixingOwner or RemovingFields ─► Finishing ─► TellingRollout
-//!                ▲──── Rereading ◄──── conflict ─┘
+//!    ▲──────────────────────────────── conflict ─┘
 //! ```
 //!
+//! After a conflict, pruning begins again and reads the candidates from the server, because the change may affect any row.
 //! The first removal of a child, of fields or of notes waits for `ConfirmingParent`.
 //!
 //! The library has two other deletions. `operator/children/apply/recreate.rs` deletes a wanted child to change an
@@ -53,12 +55,14 @@ mod candidate;
 mod confirm;
 mod decide;
 mod left_claims;
+mod namespace_guards;
 mod notes;
 mod partial_failure;
 mod pod_references;
 mod retention;
 mod skipped;
 mod volume_owners;
+mod workloads;
 
 pub(super) use partial_failure::{NOT_REACHED_ADVICE, is_partial_failure};
 
@@ -76,7 +80,7 @@ use alloc::string::String;
 use candidate::{Candidates, PruneAction, PruneCandidate, Scope};
 use confirm::{check_same_kinds, confirm_parent, not_pruned};
 use core::task::{Poll, ready};
-use decide::{Decide, all_candidates, decide_from_response, shared_candidates};
+use decide::{Decide, all_candidates, shared_candidates};
 use left_claims::warn_of_left_claims;
 use notes::{forget_unwanted_children, may_forget_children, unwanted_notes};
 
@@ -88,7 +92,7 @@ pub struct Prune {
     state: State,
     /// The result of `ConfirmingParent`.
     parent: Option<ConfirmedParent>,
-    /// How many conflicts the first candidate has had.
+    /// How often it has begun again.
     conflicts: u32,
     /// The last child that still exists after its deletion, because of a finalizer or a grace period.
     terminating: Option<ChildRef>,
@@ -103,7 +107,6 @@ enum State {
     },
     FixingOwner,
     RemovingFields(Box<SharedApply>),
-    Rereading,
     /// The candidates are done. Awaits the patch that removes notes, if one was sent.
     Finishing,
     TellingRollout(Option<AskRollout>),
@@ -139,10 +142,7 @@ impl Prune {
     }
 
     fn start(machine: &mut Machine<'_>, scope: Scope) -> Result<Self, Failure> {
-        let mut candidates = match scope {
-            Scope::Unwanted | Scope::AllChildren => all_candidates(machine)?,
-            Scope::SharedFields => shared_candidates(machine)?,
-        };
+        let mut candidates = find_candidates(machine, scope)?;
         if !machine.run.calls.are_all_finished() && !is_partial_failure(machine) {
             return Err(Failure::Refused(not_pruned(machine, "a call of apply_child has failed, or was not awaited")));
         }
@@ -179,7 +179,6 @@ impl Prune {
                 (PruneAction::Keep(_) | PruneAction::Read | PruneAction::Done, _) => {}
             }
             self.candidates.pop_front();
-            self.conflicts = 0;
         }
         self.after_last_candidate(machine)
     }
@@ -190,19 +189,10 @@ impl Prune {
         machine: &mut Machine<'_>,
         result: Result<PruneAction, Failure>,
     ) -> Result<State, Failure> {
-        let candidate = &mut self.candidates[0];
-        candidate.decision = match result {
-            // A child that has lost the option `keep` was not checked for data, so it is left to the next pruning.
-            Ok(PruneAction::Delete(_)) if !candidate.is_deletion() => {
-                let key = &candidate.id.key;
-                let message = format!("the child {key} has changed on the server, so it was not deleted");
-                self.first_failure.get_or_insert(Failure::TryAgain(message));
-                PruneAction::Done
-            }
+        self.candidates[0].decision = match result {
             Ok(decision) => decision,
             Err(failure) if failure.is(ErrorClass::Conflict) && self.conflicts < MAX_CONFLICTS => {
-                self.conflicts += 1;
-                return Ok(machine.send_for_child(&candidate.id, ApplyRequest::GetChild, State::Rereading));
+                return self.begin_again(machine);
             }
             Err(failure) => {
                 self.first_failure.get_or_insert(failure);
@@ -210,6 +200,18 @@ impl Prune {
             }
         };
         self.write_next(machine)
+    }
+
+    /// Discards every decision, and the confirmation of the parent. The conflict shows that the cache is outdated.
+    fn begin_again(&mut self, machine: &mut Machine<'_>) -> Result<State, Failure> {
+        self.conflicts += 1;
+        self.parent = None;
+        self.terminating = None;
+        self.candidates = find_candidates(machine, self.scope)?;
+        for candidate in self.candidates.iter_mut().filter(|candidate| candidate.is_deletion()) {
+            candidate.decision = PruneAction::Read;
+        }
+        Ok(State::Deciding(Decide::start(machine, &mut self.candidates)))
     }
 
     fn after_last_candidate(&mut self, machine: &mut Machine<'_>) -> Result<State, Failure> {
@@ -281,10 +283,6 @@ impl Procedure for Prune {
                     }
                     self.after_request(machine, result.map(|_| PruneAction::Done))?
                 }
-                State::Rereading => {
-                    let result = ready!(decide_from_response(machine, &mut self.candidates[0]));
-                    self.after_request(machine, result)?
-                }
                 State::Finishing => {
                     ready!(machine.completion())?;
                     machine.run.children.finish_pruning();
@@ -295,6 +293,13 @@ impl Procedure for Prune {
                 State::Done => return Poll::Ready(Ok(())),
             };
         }
+    }
+}
+
+fn find_candidates(machine: &mut Machine<'_>, scope: Scope) -> Result<Candidates, Failure> {
+    match scope {
+        Scope::Unwanted | Scope::AllChildren => all_candidates(machine),
+        Scope::SharedFields => shared_candidates(machine),
     }
 }
 

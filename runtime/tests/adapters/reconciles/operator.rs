@@ -157,7 +157,7 @@ fn children_and_rollouts_are_refused_at_the_start_of_a_reconciler_of_keys() {
         for (name, declare) in declarations {
             for start in starts {
                 let controller = declare();
-                let panic = catch_unwind(AssertUnwindSafe(|| start(controller))).err().expect("it has started");
+                let panic = catch_unwind(AssertUnwindSafe(|| start(controller))).expect_err("it has started");
                 let message = panic.downcast_ref::<String>().map(String::as_str).or(panic.downcast_ref().copied());
                 assert!(message.is_some_and(|text| text.contains(name) && text.contains("reconcile")), "{message:?}");
             }

@@ -285,7 +285,7 @@ fn added_source_with_a_shard_is_refused() {
         running.owns(&cluster.factory.informer::<ConfigMap>()).unwrap();
         let half = cluster.factory.informer_with(InformerSpec::<ConfigMap>::new().shard("0/2".parse().unwrap()));
         for added in [running.owns(&half), running.watches_fn(&half, |_| None)] {
-            let error = added.err().unwrap().to_string();
+            let error = added.map(drop).unwrap_err().to_string();
             assert!(error.contains("the objects of other shards would look deleted"), "{error}");
         }
     });

@@ -34,6 +34,8 @@ impl Case<'_> {
             (AWAITING_REPAIR, format!("one of its {count} children is missing, and is not created"))
         } else if self.parent.lacks_workload() {
             (AWAITING_REPAIR, "it has no workload, and gets none".into())
+        } else if self.parent.may_lack_workload() {
+            (AWAITING_REPAIR, "it may have been restored without its workload, and is not checked".into())
         } else if self.parent.has_stopped_workload(notes) {
             (AWAITING_REPAIR, "a workload was scaled to zero, and is not started".into())
         } else if notes.was_failing {
@@ -65,7 +67,7 @@ impl Case<'_> {
     pub(super) fn withheld_input(&self, notes: &Notes, event: &RolloutEvent) -> Option<String> {
         match event {
             // Pruning begins when every wanted child has been applied.
-            RolloutEvent::Prune => None,
+            RolloutEvent::Prune | RolloutEvent::PruneConfiguration => None,
             RolloutEvent::Write(write) => self.input_of(write, notes).or_else(|| self.input_of_later_step(Some(write))),
             RolloutEvent::MayRollOut | RolloutEvent::End(_) => self.input_of_later_step(None),
         }

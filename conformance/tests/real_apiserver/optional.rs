@@ -14,7 +14,12 @@ const PARENTS: Resource = Resource::namespaced("", "v1", "configmaps", "ConfigMa
 const SECRETS: Resource = Resource::namespaced("", "v1", "secrets", "Secret");
 
 fn child(resource: &Resource, name: &str) -> Value {
-    json!({"apiVersion": resource.api_version(), "kind": resource.kind, "metadata": {"name": name}})
+    let mut child = json!({"apiVersion": resource.api_version(), "kind": resource.kind, "metadata": {"name": name}});
+    // Pruning reads a custom child that is cached without a spec, and keeps the Secret if that read fails.
+    if *resource != SECRETS {
+        child["spec"] = json!({"interval": 1});
+    }
+    child
 }
 
 /// A manager that gives each ConfigMap a Monitor and a Secret.
@@ -100,7 +105,8 @@ impl Scene {
 
     /// Creates or changes the CRD.
     fn serve(&self, v1: bool, v2: bool) {
-        let schema = json!({"openAPIV3Schema": {"type": "object"}});
+        let spec = json!({"type": "object", "properties": {"interval": {"type": "integer"}}});
+        let schema = json!({"openAPIV3Schema": {"type": "object", "properties": {"spec": spec}}});
         let version = |name, served| json!({"name": name, "served": served, "storage": name == "v1", "schema": schema});
         let crd = json!({"metadata": {"name": self.monitors.resource().to_string()}, "spec": {
             "group": self.monitors.resource().group, "scope": "Namespaced", "names": {"kind": "Monitor", "plural": "monitors"},

@@ -100,90 +100,99 @@ fn controllers_with_only_count_their_own_parents_in_a_rollout() {
     assert_eq!(Vec::from_iter(broken.map(|set| &set["metadata"]["name"].as_str().unwrap()[..1])), ["a", "b"]);
 }
 
-#[test]
-#[ignore = "needs a live cluster"]
-fn live_events_are_recorded_for_any_field_manager() {
-    let site = Site::live("event-sources");
-    let sources = [("acme:site", "acme-site"), ("Acme/my site!", "Acme-my-site"), ("acme.io/site", "acme.io/site")];
-    for (number, (manager, reported)) in sources.into_iter().enumerate() {
-        let _running = site.run(&site.operator().controller(move |dbs: Controller<Db>| {
-            dbs.field_manager(manager).reconcile(|db, cx| async move {
-                cx.events().warning(&db, "NoQuorum", "Elect", "");
-                Ok(End::complete())
-            })
-        }));
-        site.create(&format!("db-{number}"), json!({}));
-        until(manager, || site.list("events.events.k8s.io").iter().any(|it| it["reportingController"] == reported));
+mod live {
+    use super::*;
+
+    #[test]
+    #[ignore = "needs a live cluster"]
+    fn events_are_recorded_for_any_field_manager() {
+        let site = Site::live("event-sources");
+        let sources = [("acme:site", "acme-site"), ("Acme/my site!", "Acme-my-site"), ("acme.io/site", "acme.io/site")];
+        for (number, (manager, reported)) in sources.into_iter().enumerate() {
+            let _running = site.run(&site.operator().controller(move |dbs: Controller<Db>| {
+                dbs.field_manager(manager).reconcile(|db, cx| async move {
+                    cx.events().warning(&db, "NoQuorum", "Elect", "");
+                    Ok(End::complete())
+                })
+            }));
+            site.create(&format!("db-{number}"), json!({}));
+            until(manager, || site.list("events.events.k8s.io").iter().any(|it| it["reportingController"] == reported));
+        }
     }
-}
 
-#[test]
-#[ignore = "needs a live cluster"]
-fn live_own_zero_ends_when_the_count_is_left_to_others() {
-    let site = Site::live("zero-replicas");
-    let _running = site.run(&operator(&site));
-    let count_after = |replicas: Option<u8>, image: &str| {
-        let mut set = stateful_set("db", image, "config");
-        set["spec"]["replicas"] = replicas.into();
-        site.create("db", json!({"children": [config_map("config", ""), set]}));
+    #[test]
+    #[ignore = "needs a live cluster"]
+    fn own_zero_ends_when_the_count_is_left_to_others() {
+        let site = Site::live("zero-replicas");
+        let _running = site.run(&operator(&site));
+        let count_after = |replicas: Option<u8>, image: &str| {
+            let mut set = stateful_set("db", image, "config");
+            set["spec"]["replicas"] = replicas.into();
+            site.create("db", json!({"children": [config_map("config", ""), set]}));
+            site.await_ready("db", "True Ready");
+            site.get("statefulsets", "db")["spec"]["replicas"].take()
+        };
+        assert_eq!(count_after(Some(0), "1"), 0);
+        assert_eq!(count_after(None, "1"), 1);
+
+        // An administrator's zero stays, also in a StatefulSet that is created again.
+        site.cluster.patch("statefulsets", &site.key("db"), &json!({"spec": {"replicas": 0}})).unwrap();
+        assert_eq!(count_after(None, "2"), 0);
+        site.cluster.delete("statefulsets", &site.key("db")).unwrap();
+        until("the new StatefulSet", || site.get("statefulsets", "db").is_object());
+        assert_eq!([count_after(None, "3"), count_after(None, "4")], [0, 0]);
+    }
+
+    #[test]
+    #[ignore = "needs a live cluster"]
+    fn password_is_not_created_while_its_note_does_not_fit() {
+        let site = Site::live("full-annotations");
+        let _running = site.run(&operator(&site));
+        let annotate = |bytes: usize| {
+            let patch = json!({"metadata": {"annotations": {"filler": "x".repeat(bytes)}}});
+            site.cluster.patch("dbs", &site.key("db"), &patch).unwrap();
+        };
+        site.create("db", json!({"children": []}));
+        annotate(256 * 1_024 - 50);
+        site.edit(
+            "db",
+            json!({"children": [{"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "password"}}]}),
+        );
+        site.await_ready("db", "the limit of 256 KiB");
+        assert_eq!(site.get("secrets", "password"), Value::Null);
+        annotate(256 * 1_024 - 100);
         site.await_ready("db", "True Ready");
-        site.get("statefulsets", "db")["spec"]["replicas"].take()
-    };
-    assert_eq!(count_after(Some(0), "1"), 0);
-    assert_eq!(count_after(None, "1"), 1);
+    }
 
-    // An administrator's zero stays, also in a StatefulSet that is created again.
-    site.cluster.patch("statefulsets", &site.key("db"), &json!({"spec": {"replicas": 0}})).unwrap();
-    assert_eq!(count_after(None, "2"), 0);
-    site.cluster.delete("statefulsets", &site.key("db")).unwrap();
-    until("the new StatefulSet", || site.get("statefulsets", "db").is_object());
-    assert_eq!([count_after(None, "3"), count_after(None, "4")], [0, 0]);
-}
+    #[test]
+    #[ignore = "needs a live cluster"]
+    fn deleted_claim_of_a_large_stateful_set_withholds_its_update() {
+        let site = Site::live("many-claims");
+        let _running = site.run(&operator(&site));
+        let spec = json!({"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Mi"}}});
+        let want = |image: &str| {
+            let mut set = stateful_set("db", image, "config");
+            set["spec"]["replicas"] = 520.into();
+            set["spec"]["volumeClaimTemplates"] = json!([{"metadata": {"name": "data"}, "spec": spec}]);
+            site.create("db", json!({"children": [set]}));
+        };
+        want("broken");
+        until("the StatefulSet", || site.get("statefulsets", "db").is_object());
 
-#[test]
-#[ignore = "needs a live cluster"]
-fn live_password_is_not_created_while_its_note_does_not_fit() {
-    let site = Site::live("full-annotations");
-    let _running = site.run(&operator(&site));
-    let annotate = |bytes: usize| {
-        let patch = json!({"metadata": {"annotations": {"filler": "x".repeat(bytes)}}});
-        site.cluster.patch("dbs", &site.key("db"), &patch).unwrap();
-    };
-    site.create("db", json!({"children": []}));
-    annotate(256 * 1_024 - 50);
-    site.edit("db", json!({"children": [{"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "password"}}]}));
-    site.await_ready("db", "the limit of 256 KiB");
-    assert_eq!(site.get("secrets", "password"), Value::Null);
-    annotate(256 * 1_024 - 100);
-    site.await_ready("db", "True Ready");
-}
+        let metadata =
+            json!({"name": "data-db-519", "namespace": site.namespace, "finalizers": ["example.com/in-use"]});
+        let mut claim =
+            json!({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": metadata, "spec": spec});
+        // The control plane calls a claim `Lost` if it was bound to a volume that does not exist.
+        claim["metadata"]["annotations"] = json!({"pv.kubernetes.io/bind-completed": "yes"});
+        claim["spec"]["volumeName"] = "last".into();
+        site.cluster.apply(&claim.to_string()).unwrap();
+        let key = site.key("data-db-519");
+        site.cluster.patch("persistentvolumeclaims", &key, &json!({"status": {"phase": "Lost"}})).unwrap();
+        site.cluster.delete("persistentvolumeclaims", &key).unwrap();
 
-#[test]
-#[ignore = "needs a live cluster"]
-fn live_deleted_claim_of_a_large_stateful_set_withholds_its_update() {
-    let site = Site::live("many-claims");
-    let _running = site.run(&operator(&site));
-    let spec = json!({"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Mi"}}});
-    let want = |image: &str| {
-        let mut set = stateful_set("db", image, "config");
-        set["spec"]["replicas"] = 520.into();
-        set["spec"]["volumeClaimTemplates"] = json!([{"metadata": {"name": "data"}, "spec": spec}]);
-        site.create("db", json!({"children": [set]}));
-    };
-    want("broken");
-    until("the StatefulSet", || site.get("statefulsets", "db").is_object());
-
-    let metadata = json!({"name": "data-db-519", "namespace": site.namespace, "finalizers": ["example.com/in-use"]});
-    let mut claim = json!({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": metadata, "spec": spec});
-    // The control plane calls a claim `Lost` if it was bound to a volume that does not exist.
-    claim["metadata"]["annotations"] = json!({"pv.kubernetes.io/bind-completed": "yes"});
-    claim["spec"]["volumeName"] = "last".into();
-    site.cluster.apply(&claim.to_string()).unwrap();
-    let key = site.key("data-db-519");
-    site.cluster.patch("persistentvolumeclaims", &key, &json!({"status": {"phase": "Lost"}})).unwrap();
-    site.cluster.delete("persistentvolumeclaims", &key).unwrap();
-
-    want("2");
-    site.await_ready("db", "ClaimDeleted: StatefulSet db: the claim data-db-519");
-    assert_eq!(site.get("statefulsets", "db")["spec"]["template"]["spec"]["containers"][0]["image"], "broken");
+        want("2");
+        site.await_ready("db", "ClaimDeleted: StatefulSet db: the claim data-db-519");
+        assert_eq!(site.get("statefulsets", "db")["spec"]["template"]["spec"]["containers"][0]["image"], "broken");
+    }
 }

@@ -48,7 +48,7 @@ pub(super) struct SaveEarlierReport<'a> {
 /// Where the fields are when the user's function is called.
 pub(super) enum Saved {
     OnServer,
-    /// The cleanup still sees them in its parent.
+    /// The function still sees them in its parent.
     InMemory,
     /// The reconciler is called without them.
     Nowhere,
@@ -79,10 +79,10 @@ impl<'a> SaveEarlierReport<'a> {
     /// | the parent is leaving, and the fields are invalid | `InMemory` |
     /// | the parent is leaving, or the failure is a missing permission | none: the run fails |
     /// | the fields predate an edit | `Nowhere` |
+    /// | the fields are invalid, and the parent has no generation | `InMemory` |
     /// | any other | none: the run fails |
     ///
-    /// So a reconciler never goes on from a rejected field. [`SaveHistory`](super::unsaved_report::SaveHistory) defines
-    /// *invalid* and *predate an edit*.
+    /// [`SaveHistory`](super::unsaved_report::SaveHistory) defines *invalid* and *predate an edit*.
     fn after_failure(&self, machine: &Machine<'_>, failure: Failure) -> Result<Saved, Failure> {
         let history = self.unsaved.history;
         let is_rejected = failure.is(ErrorClass::Rejected);
@@ -99,6 +99,9 @@ impl<'a> SaveEarlierReport<'a> {
             Err(failure)
         } else if history.predates_edit {
             Ok(Saved::Nowhere)
+        } else if history.is_invalid && machine.parent.generation.is_none() {
+            // No edit of a Service can be recognized, so only the reconciler can replace the value.
+            Ok(Saved::InMemory)
         } else {
             Err(Failure::Refused(REJECTED.into()))
         }

@@ -127,7 +127,7 @@ impl Needs {
         for kind in
             controller.children.iter().filter(|it| is_workload(&it.resource) && is_built_in_group(&it.resource.group))
         {
-            self.add_need(&Need::new(pods::PODS, &["list"]), &kind.namespaces, &reason);
+            self.add_safety_check(&Need::new(pods::PODS, &["list"]), &kind.namespaces, &reason);
         }
     }
 
@@ -135,7 +135,8 @@ impl Needs {
         let declaration = format!("the controller {controller} protects the volumes of its {}", children.resource);
         // As for its writes, an optional kind that is not installed must not stop a release.
         let reason = Reason { severity: if children.is_optional { Warning } else { NotReady }, declaration };
-        let mut add = |resource, verbs| self.add_need(&Need::new(resource, verbs), &children.namespaces, &reason);
+        let mut add =
+            |resource, verbs| self.add_safety_check(&Need::new(resource, verbs), &children.namespaces, &reason);
         if is_stateful_set(&children.resource) {
             add(CLAIMS, &["list", "watch"][..]);
         } else if !is_built_in_group(&children.resource.group) {

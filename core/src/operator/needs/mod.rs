@@ -65,6 +65,8 @@ pub struct Needs {
     /// Includes the waived ones.
     declared: BTreeMap<Permission, Reason>,
     waivers: Vec<Need>,
+    /// Those without which a deletion or an update cannot be checked, and so fails. They cannot be waived.
+    safety_checks: BTreeSet<Permission>,
     watched: Vec<KindUse>,
     /// The namespaces of multi-namespace informers, which go on without a forbidden one.
     tenants: BTreeSet<String>,
@@ -114,6 +116,7 @@ impl Needs {
         for (permission, reason) in &other.declared {
             self.add(permission.clone(), reason);
         }
+        self.safety_checks.extend(other.safety_checks.iter().cloned());
         self.watched.extend_from_slice(&other.watched);
         self.tenants.extend(other.tenants.iter().cloned());
         self.observed_parents.extend_from_slice(&other.observed_parents);
@@ -124,8 +127,13 @@ impl Needs {
     ///
     /// # Errors
     ///
-    /// The first invalid one.
+    /// The first invalid one, or a waiver of a safety check.
     pub fn validate(&self) -> Result<(), String> {
+        if let Some(permission) = self.safety_checks.iter().find(|permission| self.is_waived(permission)) {
+            let Access { verb, resource, .. } = &permission.access;
+            let declaration = &self.declared[permission].declaration;
+            return Err(format!("`{verb}` on {resource} cannot be waived, because {declaration}"));
+        }
         self.mistakes.first().cloned().map_or(Ok(()), Err)
     }
 
@@ -154,6 +162,14 @@ impl Needs {
     fn add_need(&mut self, need: &Need, place: &[String], why: &Reason) {
         for permission in need.permissions(place, &self.own_namespace) {
             self.add(permission, why);
+        }
+    }
+
+    /// Adds the need of a check before a write. It can be waived only if a replica may start without it.
+    fn add_safety_check(&mut self, need: &Need, place: &[String], why: &Reason) {
+        self.add_need(need, place, why);
+        if why.severity >= Severity::NotReady {
+            self.safety_checks.extend(need.permissions(place, &self.own_namespace));
         }
     }
 

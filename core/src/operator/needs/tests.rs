@@ -129,6 +129,23 @@ fn events_of_cluster_scoped_parents_and_abandoned_cleanups_have_their_namespaces
 }
 
 #[test]
+fn waiver_of_a_safety_check_is_refused() {
+    use crate::operator::volumes::{CLAIMS, STATEFUL_SETS};
+    let secrets = Resource::namespaced("", "v1", "secrets", "Secret");
+    let validate = |children: &[&Resource], waived: Resource| {
+        let children = children.iter().map(|resource| kind((*resource).clone(), &["a"])).collect();
+        let mut needs = Needs::new("ops");
+        needs.waive(&Need::new(waived, &["list"]));
+        needs.extend(&needs_of(&ControllerUse { children, ..controller(&["a"]) }));
+        needs.validate()
+    };
+    let error = validate(&[&STATEFUL_SETS], CLAIMS).unwrap_err();
+    assert!(error.starts_with("`list` on persistentvolumeclaims cannot be waived, because the controller"), "{error}");
+    assert!(validate(&[&STATEFUL_SETS, &secrets], PODS).is_err());
+    assert_eq!(validate(&[&STATEFUL_SETS], PODS), Ok(()), "without configuration, Pods only explain `Ready`");
+}
+
+#[test]
 fn waived_verb_is_not_printed_but_still_declared() {
     let mut needs = needs_of(&controller(&["a", "b"]));
     needs.waive(&Need::new(PODS, &["delete"]).in_namespace("a"));

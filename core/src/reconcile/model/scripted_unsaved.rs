@@ -72,6 +72,17 @@ fn edit_discards_a_rejected_field_as_ready_advises() {
 }
 
 #[test]
+fn reconciler_replaces_a_rejected_field_of_a_parent_without_a_generation() {
+    let mut world = World::starting(0, Setup { spec: Spec { phases: 5, ..Spec::default() }, ..scripted() });
+    world.tamper(&world.setup.app(0).parent(), json!({"metadata": {"generation": null}}));
+    world.reject(r#""phase":1"#, ALWAYS, invalid());
+    world.run_again();
+    world.run_again();
+    assert!(world.parent(0)["metadata"]["generation"].is_null());
+    assert!(world.parent(0)["status"]["phase"].as_u64() > Some(1));
+}
+
+#[test]
 fn rejected_field_does_not_hold_a_cleanup() {
     for (pattern, refusal) in [(r#""phase":1"#, invalid()), (STATUS, forbidden())] {
         for incident in [Delete, ToggleMembership] {

@@ -10,17 +10,16 @@
 //! A 404 for a child does not count as a failure.
 
 use super::candidate::{Candidates, Keep, Part, PruneAction, PruneCandidate};
+use super::classify::{is_replaceable_configuration, is_wanted};
 use super::namespace_guards::keep_namespace_guards;
 use super::partial_failure::keep_after_failure;
 use super::pod_references::KeepPodReferences;
-use super::retention::{is_replaceable_configuration, keep_data_and_configuration, keep_tolerated_inputs};
+use super::retention::{keep_data_and_configuration, keep_tolerated_inputs};
 use super::skipped::ReadSkipped;
 use super::volume_owners::FindVolumeOwners;
 use super::workloads::{FindWorkloads, StayingWorkload};
-use crate::object::Key;
 use crate::operator::children::{ApplyRequest, Stored};
 use crate::operator::rollout::RolloutEvent;
-use crate::reconcile::children::is_same_resource;
 use crate::reconcile::claims::GuardClaims;
 use crate::reconcile::machine::StepResult;
 use crate::reconcile::memory::Spared;
@@ -122,13 +121,6 @@ pub(super) fn shared_candidates(machine: &Machine<'_>) -> Result<Candidates, Fai
     }
     ids.retain(|id| !machine.caches.kind(id.kind).is_absent() && !is_wanted(machine, id.kind, &id.key));
     Ok(ids.into_iter().map(|id| PruneCandidate::unread(id, Part::SharedFields, String::new())).collect())
-}
-
-/// True if the reconciler wants this object, through any of the informers that hold its resource.
-pub(super) fn is_wanted(machine: &Machine<'_>, kind: usize, key: &Key) -> bool {
-    let resource = machine.caches.kind(kind).resource();
-    let mut same = machine.caches.kinds().filter(|(_, other)| is_same_resource(other.resource(), resource));
-    same.any(|(kind, _)| machine.run.children.is_wanted(&ChildRef { kind, key: key.clone() }))
 }
 
 /// Reads the next undecided candidate from the index `first` on. After the last one, it looks for the workloads.

@@ -52,6 +52,7 @@
 //! immutable field, and `stuck_pod.rs` deletes a Pod that blocks the update of a StatefulSet.
 
 mod candidate;
+mod classify;
 mod confirm;
 mod decide;
 mod left_claims;

@@ -3,7 +3,7 @@
 //! Its Pods go on running, and would be without their limits. Kubernetes deletes the guards with the Namespace.
 
 use super::candidate::{Candidates, Keep};
-use super::decide::is_wanted;
+use super::classify::is_wanted;
 use crate::object::Resource;
 use crate::reconcile::{Failure, Machine};
 use alloc::collections::BTreeSet;

@@ -5,7 +5,7 @@
 //! fails, nothing shows whether `c` is no longer wanted or was not reached.
 
 use super::candidate::{Candidates, Keep, Part};
-use super::retention::namespace_of;
+use super::classify::namespace_of;
 use crate::controller::End;
 use crate::operator::children::{Retention, is_workload, may_name};
 use crate::reconcile::{ChildRef, Machine, Reconcile};

@@ -7,7 +7,7 @@
 //! the status of its workload, which runs the parent again.
 
 use super::candidate::{Candidates, Keep, PruneAction, PruneCandidate};
-use super::retention::may_use;
+use super::classify::may_use;
 use super::workloads::StayingWorkload;
 use crate::object::Resource;
 use crate::operator::children::{is_built_in_group, mentions, requires};

@@ -3,9 +3,10 @@
 //! For example, a release moves a Deployment from the ConfigMap `old` to `new`. `old` stays until the Deployment is
 //! ready. If its template then still requires `old`, the reconciler has forgotten that child, and `Ready` says so.
 
-use super::candidate::{Candidates, Keep, PruneAction, PruneCandidate};
+use super::candidate::{Candidates, Keep, PruneAction};
+use super::classify::{holds_data, is_replaceable_configuration, may_use};
 use super::workloads::{Dependence, StayingWorkload};
-use crate::operator::children::{Retention, is_workload};
+use crate::operator::children::is_workload;
 use crate::reconcile::{ChildRef, Failure, Machine};
 use alloc::collections::BTreeSet;
 use alloc::string::String;
@@ -29,11 +30,6 @@ pub(super) fn keep_tolerated_inputs(
     }
 }
 
-/// True for configuration that is about to be deleted, and does not count as data.
-pub(super) fn is_replaceable_configuration(machine: &Machine<'_>, candidate: &PruneCandidate) -> bool {
-    candidate.is_deletion() && candidate.is_configuration(machine) && !holds_data(machine, candidate, &BTreeSet::new())
-}
-
 /// Keeps those deletions that could lose data or break a workload.
 ///
 /// `volume_owners` are the uids of the custom resources that own a claim, or a StatefulSet with claims.
@@ -53,13 +49,6 @@ pub(super) fn keep_data_and_configuration(
         }
     }
     Ok(())
-}
-
-/// True if deleting `candidate` may delete data, and `may_prune` does not allow that.
-fn holds_data(machine: &Machine<'_>, candidate: &PruneCandidate, volume_owners: &BTreeSet<String>) -> bool {
-    let resource = machine.caches.resource(&candidate.id);
-    let is_data = Retention::of_child(resource, candidate.stored.object()) == Retention::HoldsData;
-    (is_data || volume_owners.contains(&candidate.uid)) && !machine.rules.policy.may_prune(resource)
 }
 
 /// The unwanted workloads that still exist, and the unwanted data that stays, which may need its password.
@@ -97,16 +86,4 @@ impl Users<'_> {
         let user = self.staying.iter().find(|it| it.dependence_on(machine, configuration) == Dependence::Mistaken);
         Ok(user.map(|workload| Keep::RequiredBy(workload.id.clone())))
     }
-}
-
-/// True if `user` is in the namespace of `configuration`, or is cluster-scoped and so may run Pods anywhere.
-pub(super) fn may_use(machine: &Machine<'_>, user: &ChildRef, configuration: &ChildRef) -> bool {
-    let namespace = namespace_of(machine, user);
-    namespace.is_empty() || namespace == configuration.key.namespace()
-}
-
-/// A Namespace counts as a part of itself. The result is empty for any other cluster-scoped object.
-pub(super) fn namespace_of<'a>(machine: &Machine<'_>, id: &'a ChildRef) -> &'a str {
-    let resource = machine.caches.resource(id);
-    if resource.group.is_empty() && resource.plural == "namespaces" { id.key.name() } else { id.key.namespace() }
 }

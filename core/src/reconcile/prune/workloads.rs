@@ -4,7 +4,7 @@
 //! owner, or is not this controller's to prune. Any custom resource counts as a workload.
 
 use super::candidate::{Candidates, PruneAction};
-use super::retention::{is_replaceable_configuration, may_use};
+use super::classify::{is_replaceable_configuration, may_use};
 use crate::operator::children::{ApplyRequest, is_built_in_group, is_workload, names, requires};
 use crate::operator::view::{PodView, WorkloadView, condition, metadata};
 use crate::reconcile::children::ObjectId;

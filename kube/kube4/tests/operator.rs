@@ -103,7 +103,8 @@ async fn reconciler_client_and_types_of_kube_4_work() -> Result<(), Box<dyn std:
         (server.with(|server, _| server.count(&MAPS)), json!(*child.to_arc())["data"].clone()),
         (1, json!({"size": "3"}))
     );
-    let (found, expected) = (&child.metadata().owner_references[0], informer_tokio::objects::controller_reference(&parent)?);
+    let (found, expected) =
+        (&child.metadata().owner_references[0], informer_tokio::objects::controller_reference(&parent)?);
     assert_eq!([&found.api_version, &found.kind, &found.uid], [&expected.api_version, &expected.kind, &expected.uid]);
     assert_eq!(child.api_version_and_kind(), ("v1".into(), "ConfigMap".into()));
 

@@ -5,9 +5,9 @@
 
 use informer_controller_sides::{APPS, NAMESPACE, Result, connect};
 use informer_peers::operator::WORKERS;
-use informer_tokio::prelude::*;
 use informer_tokio::monitoring::Verb;
 use informer_tokio::objects::LossyObjectMeta;
+use informer_tokio::prelude::*;
 use informer_tokio::requests::Operation;
 use serde::Deserialize;
 use serde_json::{Value, json};

@@ -2,9 +2,9 @@
 
 use informer_controller_sides::{Result, connect};
 use informer_peers::meter::peak_mib_of;
-use informer_tokio::prelude::*;
 use informer_tokio::FactoryOptions;
 use informer_tokio::caching::{InformerDefaults, ListStrategy};
+use informer_tokio::prelude::*;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::process;

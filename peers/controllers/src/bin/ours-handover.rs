@@ -2,9 +2,9 @@
 
 use informer_controller_sides::{NAMESPACE, Result, connect};
 use informer_peers::handover::Handover;
+use informer_tokio::objects::LossyObjectMeta;
 use informer_tokio::prelude::*;
 use informer_tokio::{ManagerError, ManagerHandle, StopReason};
-use informer_tokio::objects::LossyObjectMeta;
 use serde::Deserialize;
 use serde_json::json;
 use std::sync::{Arc, OnceLock};

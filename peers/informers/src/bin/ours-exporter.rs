@@ -9,9 +9,9 @@ mod gauges;
 mod usage;
 
 use gauges::Gauges;
+use informer_blocking::caching::ListStrategy;
 use informer_blocking::objects::parse_quantity;
 use informer_blocking::{Config, InformerSpec, ManagerOptions, RunWhen, projection};
-use informer_blocking::caching::ListStrategy;
 use k8s_openapi::api::core::v1::Pod;
 use std::time::Duration;
 use usage::PodUsage;

@@ -5,10 +5,12 @@
 use informer_peers::forms::{FORM, count_update, is_in_turnovers, kubeconfig, serve};
 use informer_peers::meter::Meter;
 use informer_peers::side::{Outcome, Task, Work};
-use informer_tokio::objects::ForeignProtobuf;
-use informer_tokio::{Client, Compact, Config, Factory, Informer, InformerSpec, Lister, Notification, Object, Resource, projection};
 use informer_tokio::handlers::Cause;
+use informer_tokio::objects::ForeignProtobuf;
 use informer_tokio::objects::LossyObjectMeta;
+use informer_tokio::{
+    Client, Compact, Config, Factory, Informer, InformerSpec, Lister, Notification, Object, Resource, projection,
+};
 use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi_0_28::api::core::v1::Pod as OlderPod;
 use serde::Deserialize;

@@ -2,9 +2,9 @@
 
 use crate::workload::key;
 use informer_controller_sides::{APPS, NAMESPACE, Result};
-use informer_tokio::prelude::*;
 use informer_tokio::Index;
 use informer_tokio::objects::LossyObjectMeta;
+use informer_tokio::prelude::*;
 use serde::Deserialize;
 use serde_json::json;
 use std::time::Instant;

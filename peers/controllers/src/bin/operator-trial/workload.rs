@@ -3,8 +3,8 @@
 use crate::apps::App;
 use informer_controller_sides::{NAMESPACE, Result};
 use informer_peers::build::peers;
-use informer_tokio::prelude::*;
 use informer_tokio::monitoring::Verb;
+use informer_tokio::prelude::*;
 use informer_tokio::requests::Operation;
 use serde_json::{Value, json};
 use std::collections::HashMap;

@@ -5,9 +5,9 @@ use informer_blocking::queues::WorkQueue;
 use informer_peers::meter::Meter;
 use informer_peers::queue::{Queue, WORKERS, reconciles};
 use informer_peers::side::Figures;
-use informer_tokio::{Controller, Factory, Outcome, ReconcileError};
 use informer_tokio::objects::Version;
 use informer_tokio::sources::{Change, FedSpec};
+use informer_tokio::{Controller, Factory, Outcome, ReconcileError};
 use std::sync::Arc;
 use std::time::Duration;
 

@@ -4,9 +4,9 @@ use crate::tiny::{TinyObject, key, object};
 use informer_peers::cache::Tiny;
 use informer_peers::readers::{self, added, worst_read};
 use informer_peers::side::Figures;
-use informer_tokio::{Factory, Key, Lister, Object};
 use informer_tokio::objects::Version;
 use informer_tokio::sources::{Change, FedSpec, Feeder};
+use informer_tokio::{Factory, Key, Lister, Object};
 
 pub(crate) fn relist(objects: usize) -> Figures {
     let factory = Factory::offline();

@@ -4,11 +4,11 @@ use crate::tiny::{TinyObject, key, object};
 use informer_peers::cache::{Tiny, mean_ns};
 use informer_peers::side::Figures;
 use informer_tokio::core::store::{IndexDef, Store};
-use std::sync::RwLock;
-use informer_tokio::{Factory, Key, Object};
 use informer_tokio::objects::Version;
 use informer_tokio::sources::FedSpec;
+use informer_tokio::{Factory, Key, Object};
 use std::hint::black_box;
+use std::sync::RwLock;
 
 /// The number of updates or reads per mean.
 const CALLS: usize = 300_000;

@@ -1,7 +1,7 @@
 //! [`TinyObject`]: the [`Tiny`] object of our jobs.
 
-use informer_blocking::{Key, Obj, Object, Resource};
 use informer_blocking::objects::{LossyObjectMeta, Uid, Version};
+use informer_blocking::{Key, Obj, Object, Resource};
 use informer_peers::cache::Tiny;
 use serde::{Deserialize, Serialize};
 

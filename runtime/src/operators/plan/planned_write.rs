@@ -59,48 +59,7 @@ impl PlannedWrite {
         let read = ApiRequest::object(Verb::Get, resource, key.borrowed(), subresource)?;
         Ok((read, Box::new(PlannedWrite { plan, write, stage: PlannedWriteStage::Reading, before: None })))
     }
-}
 
-impl PlannedCall for PlannedWrite {
-    /// Where the warnings about the next request go, unless that is the read.
-    ///
-    /// An unlisted write has one too, because `apply_child` sends its own dry runs, and lists their result itself.
-    fn warning_listener(&self) -> Option<WarningListener> {
-        if self.stage == PlannedWriteStage::Reading {
-            return None;
-        }
-        let plan = self.plan.clone();
-        let object = self.object();
-        Some(Arc::new(AssertUnwindSafe(Box::new(move |warning| plan.record_warning(&object, warning)))))
-    }
-
-    fn responded(&mut self, response: Result<&[u8], &ApiError>) -> Next {
-        if self.stage == PlannedWriteStage::Unlisted {
-            return Next::Return(None);
-        }
-        let response = response.map(|body| serde_json::from_slice(body).ok().filter(Value::is_object));
-        if self.stage == PlannedWriteStage::Reading {
-            self.before = response.unwrap_or_else(|error| error.is_not_found().then_some(Value::Null));
-            self.stage = PlannedWriteStage::Writing;
-            return Next::Write(Box::new(self.write.clone()));
-        }
-        self.stage = PlannedWriteStage::Recorded;
-        match response {
-            Ok(Some(after)) if self.write.is_collection_delete() => self.record_collection(&after),
-            Ok(Some(mut after)) => {
-                self.record(&after);
-                if !self.is_delete() && mark_if_changed(self.before.as_ref(), &mut after) {
-                    return Next::Return(Some(after.to_string().into_bytes()));
-                }
-            }
-            Ok(None) => self.record_unknown("the response is not an object"),
-            Err(error) => self.record_rejection(error),
-        }
-        Next::Return(None)
-    }
-}
-
-impl PlannedWrite {
     fn is_delete(&self) -> bool {
         self.write.verb == Verb::Delete || self.write.subresource == "eviction"
     }
@@ -180,6 +139,45 @@ impl PlannedWrite {
         let body: Value = serde_json::from_slice(&self.write.body).unwrap_or_default();
         let text = |name: &str| body["metadata"][name].as_str().filter(|text| !text.is_empty());
         text("name").map_or_else(|| format!("{}*", text("generateName").unwrap_or_default()), String::from)
+    }
+}
+
+impl PlannedCall for PlannedWrite {
+    /// Where the warnings about the next request go, unless that is the read.
+    ///
+    /// An unlisted write has one too, because `apply_child` sends its own dry runs, and lists their result itself.
+    fn warning_listener(&self) -> Option<WarningListener> {
+        if self.stage == PlannedWriteStage::Reading {
+            return None;
+        }
+        let plan = self.plan.clone();
+        let object = self.object();
+        Some(Arc::new(AssertUnwindSafe(Box::new(move |warning| plan.record_warning(&object, warning)))))
+    }
+
+    fn responded(&mut self, response: Result<&[u8], &ApiError>) -> Next {
+        if self.stage == PlannedWriteStage::Unlisted {
+            return Next::Return(None);
+        }
+        let response = response.map(|body| serde_json::from_slice(body).ok().filter(Value::is_object));
+        if self.stage == PlannedWriteStage::Reading {
+            self.before = response.unwrap_or_else(|error| error.is_not_found().then_some(Value::Null));
+            self.stage = PlannedWriteStage::Writing;
+            return Next::Write(Box::new(self.write.clone()));
+        }
+        self.stage = PlannedWriteStage::Recorded;
+        match response {
+            Ok(Some(after)) if self.write.is_collection_delete() => self.record_collection(&after),
+            Ok(Some(mut after)) => {
+                self.record(&after);
+                if !self.is_delete() && mark_if_changed(self.before.as_ref(), &mut after) {
+                    return Next::Return(Some(after.to_string().into_bytes()));
+                }
+            }
+            Ok(None) => self.record_unknown("the response is not an object"),
+            Err(error) => self.record_rejection(error),
+        }
+        Next::Return(None)
     }
 }
 

@@ -25,7 +25,6 @@ use crate::base::clock::random_seed;
 use crate::base::guard;
 use crate::base::sync::Arc;
 use crate::client::config::Config;
-use crate::client::transport::send_gate::WriteFence;
 use crate::informers::factory::FactoryCore;
 use crate::operators::controller::SyncLimits;
 use crate::operators::leader::Elector;
@@ -250,8 +249,8 @@ impl ShardGroup {
     }
 
     /// Starts every shard without a Lease, for a plan. The caller stops them.
-    pub(crate) fn start_all(&self, may_run: WriteFence) -> Vec<Arc<dyn ManagedFactory>> {
-        self.shards.iter().map(|shard| self.host.start_shard(*shard, Arc::clone(&may_run))).collect()
+    pub(crate) fn start_all(&self) -> Vec<Arc<dyn ManagedFactory>> {
+        self.shards.iter().map(|shard| self.host.start_shard(*shard, Arc::new(|| true))).collect()
     }
 
     /// Campaigns for a member Lease unless an election is running, and notes when that has acquired its Lease.

@@ -144,7 +144,7 @@ impl Planning {
 
     fn start(&mut self, main: &FactoryCore, round: Round) {
         for group in &self.groups {
-            self.shards.extend(group.start_all(Arc::new(|| true)));
+            self.shards.extend(group.start_all());
         }
         for factory in [main].into_iter().chain(self.shards.iter().map(|shard| shard.core())) {
             self.barriers.push(Barrier::new(factory, round));

@@ -13,7 +13,10 @@ pub mod children {
 
 /// The workers and metrics of a work queue.
 pub mod queue {
+    pub use crate::listener::object_change::of_quarantine;
+    pub use crate::queue::debounce::has_debounced_keys;
     pub use crate::queue::ending::{AttemptEnd, end_attempt};
+    pub use crate::queue::flush::{FlushId, begin_flush, end_flush, failing_keys, has_complete_flush, is_flushed};
 
     use crate::queue::{Ticket, WorkQueue};
     use crate::time::Time;
@@ -27,6 +30,11 @@ pub mod queue {
     /// True if the workers have not finished with the key. `is_cached` says whether it has an object.
     pub fn is_unfinished<K: Clone + Eq + Hash>(queue: &WorkQueue<K>, key: &K, is_cached: bool) -> bool {
         queue.is_unfinished(key, is_cached)
+    }
+
+    /// Makes every delayed key ready now.
+    pub fn skip_delays<K>(queue: &mut WorkQueue<K>, now: Time) {
+        queue.skip_delays_until(now, Time::from_nanos(u64::MAX));
     }
 
     /// When the key of a new ticket became ready.

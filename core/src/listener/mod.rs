@@ -46,6 +46,7 @@ pub(crate) mod cursor;
 mod entry;
 pub(crate) mod filter;
 pub(crate) mod last_delivered;
+pub(crate) mod object_change;
 mod overflow;
 mod recreated;
 pub(crate) mod ring;
@@ -58,6 +59,7 @@ mod tests;
 pub use crate::event::{Cause, Notification};
 pub use batch::{Batch, Batches};
 pub(crate) use cursor::Cursor;
+pub use object_change::ObjectChange;
 pub use overflow::{DEFAULT_LIMIT, Overflow};
 pub use recreated::Recreated;
 #[cfg(test)]

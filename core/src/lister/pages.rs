@@ -66,6 +66,31 @@ pub struct Page<T> {
     pub moved: bool,
 }
 
+impl<T> Page<T> {
+    /// Iterates over the objects.
+    pub fn iter(&self) -> core::slice::Iter<'_, Obj<T>> {
+        self.objects.iter()
+    }
+}
+
+impl<T> IntoIterator for Page<T> {
+    type Item = Obj<T>;
+    type IntoIter = alloc::vec::IntoIter<Obj<T>>;
+
+    fn into_iter(self) -> Self::IntoIter {
+        self.objects.into_iter()
+    }
+}
+
+impl<'a, T> IntoIterator for &'a Page<T> {
+    type Item = &'a Obj<T>;
+    type IntoIter = core::slice::Iter<'a, Obj<T>>;
+
+    fn into_iter(self) -> Self::IntoIter {
+        self.iter()
+    }
+}
+
 impl<T> View<T> {
     /// Sorts `objects`, which takes O(n log n), so do not call it under a lock. `id` must be unique among the snapshots
     /// of this list. `version` is the version that the store was synced to.

@@ -81,7 +81,8 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
 }
 
 impl<K> WorkQueue<K> {
-    /// When the next delayed key becomes ready. This is always later than the last time passed in.
+    /// When the next delayed key becomes ready, or earlier for a debounced key. This is always later than the last time
+    /// passed in.
     pub fn next_deadline(&self) -> Option<Deadline> {
         self.timers.first().map(|timer| Deadline { at: timer.at, why: "a delayed key" })
     }
@@ -104,9 +105,17 @@ impl<K> WorkQueue<K> {
         self.check_step();
     }
 
+    /// Like [`ready_at`](Self::ready_at), for a delay that debounced adds must not postpone.
+    fn add_at(&mut self, slot: u32, at: Time, token: Time) {
+        if at > self.clock.now() {
+            self.bursts.limit_to(slot, at);
+        }
+        self.ready_at(slot, at, token);
+    }
+
     /// Queues the key at `at`, or now if that time has come. `token` is when the bucket's token for this delay is
     /// available, or [`NO_TOKEN`].
-    fn add_at(&mut self, slot: u32, at: Time, token: Time) {
+    pub(super) fn ready_at(&mut self, slot: u32, at: Time, token: Time) {
         if at <= self.clock.now() {
             let priority = self.entries[slot as usize].rank.returning();
             return self.make_ready(slot, priority, Origin::UNNAMED, self.clock.now());
@@ -133,8 +142,13 @@ impl<K> WorkQueue<K> {
     }
 
     fn end_delays(&mut self, now: Time, until: Time) {
-        // The loop terminates, because each iteration removes a timer and sets none.
+        // The loop terminates, because each iteration removes a timer, or moves it to the end of its burst.
         while let Some(due) = self.timers.pop_due(until, track_timers(&mut self.entries)) {
+            if let Some(later) = self.bursts.due(due.slot).filter(|end| *end > due.at) {
+                self.timers.set(later, due.slot, due.token, track_timers(&mut self.entries));
+                continue;
+            }
+            self.bursts.end(due.slot);
             let entry = &mut self.entries[due.slot as usize];
             entry.timer = NO_TIMER;
             let priority = entry.rank.returning();
@@ -147,6 +161,7 @@ impl<K> WorkQueue<K> {
         if position != NO_TIMER {
             self.timers.remove(position, track_timers(&mut self.entries));
             self.entries[slot as usize].timer = NO_TIMER;
+            self.bursts.end(slot);
         }
     }
 }

@@ -43,6 +43,7 @@ pub fn end_attempt<K: Clone + Eq + Hash>(
         AttemptEnd::Cancelled => {
             let priority = entry.rank.returning();
             queue.make_ready(ticket.slot, priority, Origin::UNNAMED, queue.clock.now());
+            queue.await_next_attempt(ticket.slot);
         }
     }
     queue.check_step();

@@ -17,7 +17,7 @@
 //! - Keys of one [`Priority`] are handed out in the order in which they became ready. A key that is added while it is
 //!   processed becomes ready again after `done`.
 //! - A delay is independent of these states. Of several delays for one key the earliest counts. A plain add neither
-//!   waits for a delay nor cancels it.
+//!   waits for a delay nor cancels it. Only [`add_debounced`](WorkQueue::add_debounced) extends a delay, its own.
 //! - [`add_rate_limited`](WorkQueue::add_rate_limited) counts a failure and sets a delay. [`forget`](WorkQueue::forget)
 //!   resets the count and keeps the delay.
 //! - After [`shut_down`](WorkQueue::shut_down), adds are ignored and delays are dropped. Keys that were added before
@@ -59,10 +59,12 @@
 // This file has `add`, `get` and `done`, like client-go's `queue.go`. `delays` adds the methods of its delaying and
 // rate-limiting queues.
 
+pub(crate) mod debounce;
 mod delays;
 mod demotion;
 pub(crate) mod ending;
 mod entry;
+pub(crate) mod flush;
 mod invariants;
 mod limiter;
 #[cfg(test)]
@@ -86,7 +88,9 @@ use crate::time::{Clock, Time};
 use alloc::collections::BTreeSet;
 use core::fmt;
 use core::hash::{BuildHasher, Hash};
+use debounce::Bursts;
 use entry::{Entry, Stage, TicketNumber};
+use flush::Flush;
 use foldhash::fast::FixedState;
 use hashbrown::HashTable;
 use limiter::Tokens;
@@ -143,6 +147,8 @@ pub struct WorkQueue<K> {
     /// How often a key was queued, not counting adds that were merged.
     adds: u64,
     timers: Timers,
+    bursts: Bursts,
+    flushes: Slab<Flush>,
     limiter: Limiter,
     tokens: Tokens,
     processing: usize,
@@ -174,6 +180,8 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
             ready: Ready::default(),
             adds: 0,
             timers: Timers::default(),
+            bursts: Bursts::default(),
+            flushes: Slab::new(),
             limiter: config.limiter,
             tokens: Tokens::default(),
             processing: 0,
@@ -264,6 +272,9 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
             }
         }
         self.processing -= 1;
+        if !self.flushes.is_empty() {
+            self.count_attempt(ticket.slot);
+        }
         self.check_step();
     }
 
@@ -384,7 +395,7 @@ impl<K> WorkQueue<K> {
     }
 
     fn state_of(&self, entry: &Entry<K>) -> KeyState {
-        let due = self.timers.get(entry.timer).map(|timer| timer.at);
+        let due = self.timers.get(entry.timer).map(|timer| self.bursts.due(timer.slot).unwrap_or(timer.at));
         KeyState { place: entry.stage.place(), due, retries: entry.failures }
     }
 

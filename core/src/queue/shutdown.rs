@@ -13,10 +13,11 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
 
     /// True if the key is ready, in processing or failing, or was lost to the shutdown.
     ///
-    /// A delay counts only if the key has no cached object. Otherwise it is a periodic check, which never ends.
+    /// A plain delay counts only if the key has no cached object. Otherwise it is a periodic check, which never ends.
     pub(crate) fn is_unfinished(&self, key: &K, is_cached: bool) -> bool {
         let was_dropped = self.dropped.as_ref().is_some_and(|dropped| dropped.contains(&self.hasher.hash_one(key)));
         was_dropped
+            || self.find(key).is_some_and(|slot| self.bursts.due(slot).is_some())
             || self.state(key).is_some_and(|state| state.place != Place::Idle || state.retries > 0 || !is_cached)
     }
 
@@ -44,6 +45,7 @@ impl<K> WorkQueue<K> {
 
     fn begin_shutdown(&mut self, phase: QueuePhase) {
         self.phase = phase;
+        self.bursts.clear();
         for timer in self.timers.take() {
             let entry = &mut self.entries[timer.slot as usize];
             entry.timer = NO_TIMER;

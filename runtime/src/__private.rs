@@ -21,7 +21,8 @@ pub use crate::informers::factory::waits::{CatchUpWait, SyncWait, Wait, block_on
 pub use crate::informers::handler::with_filter;
 pub use crate::informers::informer::condition::ConditionWait;
 pub use crate::informers::informer::wakeups::WakerGuard;
-pub use crate::informers::workqueue::enqueue::enqueuing_handler;
+pub use crate::informers::workqueue::enqueue::{enqueuing_handler, mapping_handler};
+pub use crate::informers::workqueue::testing::AnyQueue;
 #[cfg(feature = "operator")]
 pub use operators::*;
 pub use serde_json::Value as Json;

@@ -9,12 +9,16 @@ use crate::script::{Change, Script};
 use crate::state::{self, Fields};
 use informer_core::__private::number::parse_value;
 use informer_core::{Escaped, Resource};
+use informer_runtime::__private::AnyQueue;
 use informer_runtime::Config;
+use informer_runtime::informers::workqueue::WorkQueue;
 use informer_runtime::operators::testing::AnyFactory;
 use informer_sim::__private::{ClientWarning, client_log, has_active_faults, new_test_cluster};
 use informer_sim::{Fault, Served, Server, StoredObject};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Debug;
+use std::hash::Hash;
 use std::io::Write;
 use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
@@ -56,6 +60,7 @@ pub struct Cluster {
     identity: Option<Identity>,
     pub(crate) timeout: Duration,
     pub(crate) max_writes: usize,
+    pub(crate) queues: Vec<Arc<dyn AnyQueue>>,
     script: Arc<Mutex<Script>>,
 }
 
@@ -164,7 +169,14 @@ impl Cluster {
     }
 
     fn on(backend: Backend) -> Cluster {
-        Cluster { backend, identity: None, timeout: DEFAULT_TIMEOUT, max_writes: 5_000, script: Arc::default() }
+        Cluster {
+            backend,
+            identity: None,
+            timeout: DEFAULT_TIMEOUT,
+            max_writes: 5_000,
+            queues: Vec::new(),
+            script: Arc::default(),
+        }
     }
 
     /// Sets how long [`wait_idle`](Self::wait_idle), and the garbage collection after a [`delete`](Self::delete), may take.
@@ -179,6 +191,16 @@ impl Cluster {
     #[must_use]
     pub fn max_writes(mut self, writes: usize) -> Self {
         self.max_writes = writes;
+        self
+    }
+
+    /// Makes [`wait_idle`](Self::wait_idle) wait for the workers of `queue` too, which must run.
+    ///
+    /// Its debounced keys, retries and other delayed keys are run at once, like those of a controller. The keys that still
+    /// fail are among the [problems](crate::Idle::problems).
+    #[must_use]
+    pub fn with_queue<K: Clone + Eq + Hash + Debug + Send + 'static>(mut self, queue: &WorkQueue<K>) -> Self {
+        self.queues.push(Arc::new(queue.clone()));
         self
     }
 

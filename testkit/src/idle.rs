@@ -61,7 +61,8 @@ impl Cluster {
     ///
     /// Idle means that every cache has caught up with the server (or with a held watch), every handler has returned, and
     /// no reconcile is queued or running. Keys that wait for a retry or requeue are run at once, until three rounds in a
-    /// row change nothing but timestamps. Work on the program's own threads and queues is not seen, nor are unsent Events.
+    /// row change nothing but timestamps. A work queue counts only after [`with_queue`](Self::with_queue). Work on the
+    /// program's own threads is not seen, nor are unsent Events.
     ///
     /// With [kube-controller-manager](Self::real), it also waits until the garbage that is due has been collected and the
     /// workload controllers have reacted to every change, including those of [`run_pods`](Self::run_pods). It does not wait
@@ -172,8 +173,14 @@ impl Drop for Wait<'_> {
     }
 }
 
-/// The controllers with their numbers of reconciles, and the watched resources.
-type AtRest = (Vec<(Arc<ControllerCore>, u64)>, Vec<Resource>);
+/// What a check has found when nothing was busy.
+struct AtRest {
+    /// With their numbers of reconciles.
+    controllers: Vec<(Arc<ControllerCore>, u64)>,
+    /// The result of [`Wait::queue_adds`].
+    queue_adds: Option<Vec<u64>>,
+    watched: Vec<Resource>,
+}
 
 impl<'a> Wait<'a> {
     fn new(cluster: &'a Cluster, factory: &'a FactoryCore, manager_since: Option<Time>) -> Self {
@@ -185,8 +192,16 @@ impl<'a> Wait<'a> {
         let (mut last, mut quiet) = (None, 0);
         while !give_up() {
             self.observer.check_writes(self.cluster.max_writes)?;
-            let Some((controllers, watched)) = self.check()? else { continue };
-            if controllers.iter().any(|(controller, _)| controller.has_postponed_keys()) {
+            let Some(AtRest { controllers, queue_adds, watched }) = self.check()? else { continue };
+            let queues = &self.cluster.queues;
+            // A debounced key has not run yet, so it does not count as periodic.
+            if let Some(queue) = queues.iter().find(|queue| queue.has_debounced_keys()) {
+                queue.skip_delays();
+                self.pause("debounced keys keep coming")?;
+                continue;
+            }
+            let has_delayed_keys = queues.iter().any(|queue| queue.has_delayed_keys());
+            if has_delayed_keys || controllers.iter().any(|(controller, _)| controller.has_postponed_keys()) {
                 let now = Some((self.observer.state()?, self.cluster.pending_faults()));
                 quiet = if now == last { quiet + 1 } else { 0 };
                 last = now;
@@ -195,17 +210,23 @@ impl<'a> Wait<'a> {
                     for (controller, count) in &controllers {
                         controller.run_keys_due_within(horizon, current.then_some(*count));
                     }
+                    for queue in queues {
+                        queue.skip_delays();
+                    }
                     self.pause("retries or requeues keep changing objects")?;
                     continue;
                 }
             }
             // A timer may have fired since the check, and its reconcile may have been the last postponed one.
-            if controllers.iter().any(|(controller, count)| controller.reconciles_if_idle() != Some(*count)) {
+            let has_run = controllers.iter().any(|(controller, count)| controller.reconciles_if_idle() != Some(*count));
+            if has_run || self.queue_adds() != queue_adds {
                 self.pause("requeues keep coming")?;
                 continue;
             }
             let problems = controllers.iter().flat_map(|(controller, _)| controller.problems(100));
-            let problems = problems.map(|it| format!("{}: {}", it.key, it.message)).collect();
+            let mut problems: Vec<_> = problems.map(|it| format!("{}: {}", it.key, it.message)).collect();
+            let failing = queues.iter().flat_map(|queue| queue.failing_keys().into_iter().take(100));
+            problems.extend(failing.map(|key| format!("{key}: its last attempt in a work queue has failed")));
             return Ok(Idle { problems, watched, ..Idle::default() });
         }
         Ok(Idle::default())
@@ -219,9 +240,13 @@ impl<'a> Wait<'a> {
         let controllers = testing::with_shards(self.factory, FactoryCore::controllers);
         let reconciles = || controllers.iter().map(|it| it.reconciles_if_idle().ok_or(it.name())).collect();
         let before: Result<Vec<u64>, &str> = reconciles();
-        let cause = pending.clone().or_else(|| {
-            before.as_ref().err().map(|name| format!("controller {name} has queued or running reconciles"))
-        });
+        let queue_adds = self.queue_adds();
+        let cause = pending
+            .clone()
+            .or_else(|| before.as_ref().err().map(|name| format!("controller {name} has queued or running reconciles")))
+            .or_else(|| {
+                queue_adds.is_none().then(|| "a work queue has ready or running keys; do its workers run?".into())
+            });
         // An informer that has not synced is the better explanation, and it may have failed for good.
         if let Some(cause) = &cause
             && testing::with_shards(self.factory, FactoryCore::lagging).iter().all(|it| !it.started)
@@ -257,14 +282,23 @@ impl<'a> Wait<'a> {
         }
         let unchanged = self.observer.activity()? == activity
             && reconciles() == before
+            && queue_adds.is_some()
+            && self.queue_adds() == queue_adds
             && version.is_some()
             && self.observer.version() == version
             && testing::with_shards(self.factory, FactoryCore::controllers).len() == controllers.len()
             && self.manager_pending()?.is_none();
         match before.ok().filter(|_| unchanged && pending.is_none() && !self.factory.is_stopping()) {
-            Some(counts) => Ok(Some((controllers.into_iter().zip(counts).collect(), watched))),
+            Some(counts) => {
+                Ok(Some(AtRest { controllers: controllers.into_iter().zip(counts).collect(), queue_adds, watched }))
+            }
             None => busy(pending.as_deref().unwrap_or("reconciles or writes keep coming")),
         }
+    }
+
+    /// How often each work queue has queued a key, if all are idle.
+    fn queue_adds(&self) -> Option<Vec<u64>> {
+        self.cluster.queues.iter().map(|queue| queue.adds_if_idle()).collect()
     }
 
     fn manager_pending(&self) -> Result<Option<String>, Error> {

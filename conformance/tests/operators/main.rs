@@ -4,6 +4,7 @@
 //! need a real server, and `peers/node/test` those in `node`.
 
 mod decode_threads;
+mod every_replica;
 mod hub;
 mod needs;
 mod node;

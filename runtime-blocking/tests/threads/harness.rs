@@ -6,6 +6,7 @@ use crate::support::source::SourceScript;
 use crate::support::{ConfigMap, LONG};
 use adapter::handlers::Registration;
 use adapter::objects::Version;
+use adapter::queues::{FlushError, WorkQueue};
 use adapter::sources::{SourceError, SourceEvent};
 use adapter::{Client, Config, Error, Events, Factory, Key, ListerWatcher};
 use std::sync::Mutex;
@@ -92,6 +93,10 @@ pub(crate) fn handler_syncs(registration: &Registration) -> bool {
 /// Waits for the handler to process its backlog. Returns false if it is closed first.
 pub(crate) fn drain(registration: &Registration) -> bool {
     registration.drain(LONG).unwrap()
+}
+
+pub(crate) fn flush<K: Clone + Eq + std::hash::Hash>(queue: &WorkQueue<K>) -> Result<(), FlushError<K>> {
+    queue.flushed(LONG)
 }
 
 pub(crate) fn wait_finished(registration: &Registration) {

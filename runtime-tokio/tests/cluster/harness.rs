@@ -6,6 +6,7 @@ use crate::shared::support::source::SourceScript;
 use crate::shared::support::{ConfigMap, eventually};
 use adapter::handlers::Registration;
 use adapter::objects::Version;
+use adapter::queues::{FlushError, WorkQueue};
 use adapter::sources::{SourceError, SourceEvent};
 use adapter::{AsyncListerWatcher, Client, Config, Error, EventStream, Factory, Key};
 use futures_core::Stream;
@@ -114,6 +115,10 @@ pub(crate) fn handler_syncs(registration: &Registration) -> bool {
 /// Waits for the handler to process its backlog. Returns false if it is closed first.
 pub(crate) fn drain(registration: &Registration) -> bool {
     block_on(registration.drain_async())
+}
+
+pub(crate) fn flush<K: Clone + Eq + std::hash::Hash>(queue: &WorkQueue<K>) -> Result<(), FlushError<K>> {
+    block_on(queue.flushed_async())
 }
 
 #[track_caller]

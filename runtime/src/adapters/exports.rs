@@ -95,7 +95,8 @@ pub mod objects {
 
 /// Retry delays, and a work queue for use without a controller.
 pub mod queues {
-    pub use crate::informers::workqueue::{Priority, RateLimiter, WorkError, WorkItem, WorkQueue};
+    pub use crate::informers::workqueue::{FlushError, Priority, RateLimiter, WorkError, WorkItem, WorkQueue};
+    pub use informer_core::listener::ObjectChange;
     pub use informer_core::queue::Limiter;
 }
 

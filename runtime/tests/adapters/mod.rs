@@ -26,6 +26,7 @@ pub(crate) mod fed;
 #[cfg(target_os = "linux")]
 pub(crate) mod host;
 mod informer;
+mod joins;
 mod lookups;
 mod mock_server;
 pub(crate) mod reconciles;

@@ -179,7 +179,7 @@ fn worker_may_stop_a_factory() {
 }
 
 /// An informer that quarantines the ConfigMaps whose value is `bad`.
-fn picky_informer(factory: &Factory) -> Informer<ConfigMap> {
+pub(super) fn picky_informer(factory: &Factory) -> Informer<ConfigMap> {
     let reject_bad = |map: ConfigMap| if map.text() == "bad" { Err(DecodeError::new("bad")) } else { Ok(map) };
     factory.informer_with(InformerSpec::<ConfigMap>::new().transform(reject_bad))
 }

@@ -468,6 +468,20 @@ macro_rules! controller_methods {
                     self.builder = self.builder.reconcile_undecodable();
                     self
                 }
+
+                /// Makes a controller by key reconcile on a manager's standbys too, for example to keep a table in each replica.
+                ///
+                /// Only the leader may write, so check [`Context::is_leader`](crate::Context::is_leader) first. Any other write to the
+                /// API server fails as not sent, and so does that of a reconcile that began before its replica led. A new leader
+                /// reconciles all existing objects again. As after a restart, it does not repeat an earlier deletion.
+                ///
+                /// The start panics with [`reconcile`](Self::reconcile), and in a shard.
+                #[must_use]
+                #[doc(alias = "NeedLeaderElection")]
+                pub fn on_every_replica(mut self) -> Self {
+                    self.builder = self.builder.on_every_replica();
+                    self
+                }
             }
 
             /// # Other spellings

@@ -66,8 +66,9 @@ macro_rules! informer_methods {
             use crate::caching::{Saved, Seen};
             use crate::handlers::{HandlerOptions, ItemOptions, Registration};
             use crate::objects::Version;
+            use crate::queues::ObjectChange;
             use std::time::Duration;
-            use $crate::__private::{AfterSave, ConditionWait, SaveWait, SyncWait, enqueuing_handler, with_filter};
+            use $crate::__private::{AfterSave, ConditionWait, SaveWait, SyncWait, enqueuing_handler, mapping_handler, with_filter};
             use $crate::informers::events::acked::ItemSource;
             use $crate::informers::informer::ForAdapters;
             use std::fmt;
@@ -103,6 +104,42 @@ macro_rules! informer_methods {
                 #[doc(alias = "EnqueueRequestForObject")]
                 pub fn enqueue_to(&self, queue: &WorkQueue<Key>) -> Registration {
                     let (registration, handler) = enqueuing_handler(&self.handle, queue);
+                    self.start_handler(&registration, handler);
+                    registration
+                }
+
+                /// Like [`enqueue_to`](Self::enqueue_to), with the keys that `map` returns for each change. They can have any type.
+                ///
+                /// `map` receives the old and the new version of an object together, and also deletions and objects that do not
+                /// decode. It may read other caches, even before they have synced, provided that their changes are mapped too. It
+                /// must not block, and can be called on two threads at once. A panic in it loses the keys of that change.
+                ///
+                /// ```no_run
+                #[doc = $crate::doc_use!("DynamicObject, Informer, Meta, Object, queues::WorkQueue")]
+                ///
+                /// # fn example(pods: Informer<DynamicObject>) {
+                /// let apps = WorkQueue::<String>::new();
+                /// pods.enqueue_mapped(&apps, |change| {
+                ///     let names = change.objects().filter_map(|pod| pod.metadata().label("app").map(str::to_string));
+                ///     names.collect::<Vec<_>>()
+                /// });
+                /// # }
+                /// ```
+                ///
+                /// # Panics
+                ///
+                /// With `informer-blocking`, if a thread cannot be spawned.
+                #[doc(alias = "EnqueueRequestsFromMapFunc")]
+                pub fn enqueue_mapped<K, I>(
+                    &self,
+                    queue: &WorkQueue<K>,
+                    map: impl Fn(&ObjectChange<'_, T>) -> I + Send + Sync + 'static,
+                ) -> Registration
+                where
+                    K: Clone + Eq + std::hash::Hash + Send + 'static,
+                    I: IntoIterator<Item = K>,
+                {
+                    let (registration, handler) = mapping_handler(&self.handle, queue, map);
                     self.start_handler(&registration, handler);
                     registration
                 }

@@ -111,6 +111,33 @@ macro_rules! manager {
                 &self.factory
             }
 
+            /// Returns the shared informer of `T` in the namespaces of this manager's `Operator`, and so follows
+            /// `--watch-namespace`. Without such a limit, it is the same as [`Factory::informer`].
+            ///
+            /// # Panics
+            ///
+            /// Where [`Factory::informer`] does.
+            #[track_caller]
+            pub fn informer<T: crate::Object>(&self) -> crate::Informer<T> {
+                self.informer_with(crate::InformerSpec::new())
+            }
+
+            /// Like [`informer`](Self::informer), for a spec. A spec that states its own namespace keeps it.
+            #[track_caller]
+            pub fn informer_with<T: Send + Sync + 'static>(&self, spec: crate::InformerSpec<T>) -> crate::Informer<T> {
+                self.factory.informer_with(self.core.place(spec))
+            }
+
+            /// Calls a function of `Operator::setup`, and checks the namespaces of its informers.
+            pub(crate) fn run_setup(
+                &mut self,
+                setup: &dyn Fn(&mut Manager) -> Result<(), ManagerError>,
+            ) -> Result<(), ManagerError> {
+                self.core.begin_setup();
+                setup(self)?;
+                self.core.end_setup()
+            }
+
             /// Returns a handle that stops the manager and reads its state.
             pub fn handle(&self) -> ManagerHandle {
                 self.core.handle().clone()

@@ -71,6 +71,8 @@ pub struct FactoryCore {
     pub(crate) dependents: Arc<Dependents>,
     pub(crate) halted: Arc<halted::HaltedControllers>,
     run_condition: RunCondition,
+    /// Takes the place of the run condition for a controller that runs on every replica. A manager sets it.
+    pub(crate) replica_condition: OnceLock<Arc<dyn Fn() -> bool + Send + Sync>>,
     /// Set if the factory belongs to a manager.
     pub(crate) supervisor: OnceLock<Weak<dyn supervisor::ManagerStatus>>,
     /// False while a manager holds the controllers until the caches have caught up.
@@ -138,6 +140,7 @@ impl FactoryCore {
             dependents: Arc::default(),
             halted: Arc::default(),
             run_condition: RunCondition::default(),
+            replica_condition: OnceLock::new(),
             supervisor: OnceLock::new(),
             has_started: AtomicBool::new(false),
             held: AtomicBool::new(false),

@@ -112,7 +112,7 @@ fn take_current<T: Send + Sync + 'static>(
     let mut barriers = Vec::new();
     if saved.is_some() {
         for handler in handlers {
-            barriers.push(Barrier::append_to(handler.typed::<T>()));
+            barriers.push(Barrier::append_to(*handler));
         }
     }
     let seals = after == AfterSave::Drain && !barriers.is_empty();

@@ -2,8 +2,9 @@
 
 use super::channel::{Channel, Hooks, Report};
 use super::shared::HandlerShared;
-use crate::base::guard::CatchDropPanic;
+use crate::base::guard::{self, CatchDropPanic};
 use crate::base::sync::Arc;
+use crate::base::sync::atomic::Ordering;
 use informer_core::Key;
 use informer_core::informer::HandlerId;
 use informer_core::listener::RingStats;
@@ -23,6 +24,7 @@ pub(crate) trait AnyChannel: Any + Send + Sync {
     /// Asks the driver to seal the channel.
     fn request_drain(&self);
     fn complete(&self);
+    fn push_barrier(&self) -> u64;
     fn seal(&self);
     fn wake(&self);
     fn is_full(&self) -> bool;
@@ -48,10 +50,14 @@ impl dyn AnyChannel {
         &self.shared().name
     }
 
-    pub(crate) fn quarantine_changed(&self, changes: &[QuarantineChange]) {
+    /// A panic of the hook is counted as one of the handler, and passed to `report` with its message.
+    pub(crate) fn quarantine_changed(&self, changes: &[QuarantineChange], report: &dyn Fn(&Key, &str)) {
         if let Some(hook) = &CatchDropPanic::new(self.hooks()).on_quarantine {
             for change in changes {
-                hook(change);
+                if let Err(text) = guard::call(|| hook(change)) {
+                    self.shared().panics.fetch_add(1, Ordering::Relaxed);
+                    report(change.key(), &text);
+                }
             }
         }
     }
@@ -98,6 +104,10 @@ impl<T: Send + Sync + 'static> AnyChannel for Channel<T> {
 
     fn complete(&self) {
         Channel::complete(self);
+    }
+
+    fn push_barrier(&self) -> u64 {
+        Channel::push_barrier(self)
     }
 
     fn seal(&self) {

@@ -1,6 +1,6 @@
 //! [`Barrier`]: shows when a handler has processed the notifications that it had at one moment.
 
-use super::channel::Channel;
+use super::any_channel::AnyChannel;
 use super::shared::HandlerShared;
 use crate::base::sync::Arc;
 use crate::base::sync::atomic::Ordering;
@@ -25,9 +25,9 @@ pub(crate) enum BarrierState {
 
 impl Barrier {
     /// Appends a barrier to the ring of a handler whose initial state is queued completely.
-    pub(crate) fn append_to<T>(channel: &Channel<T>) -> Self {
+    pub(crate) fn append_to(channel: &dyn AnyChannel) -> Self {
         let number = channel.push_barrier();
-        Barrier { handler: Arc::clone(&channel.shared), number }
+        Barrier { handler: Arc::clone(channel.shared()), number }
     }
 
     pub(crate) fn handler(&self) -> &str {

@@ -52,7 +52,7 @@ pub struct HandlerOptions {
 pub(crate) enum OwnQueue {
     /// The queue of an acknowledged stream.
     Items(IsUnfinished),
-    /// The queue of `enqueue_to` or of a controller.
+    /// The queue of `enqueue_to`, of `enqueue_mapped` or of a controller.
     Workers(IsUnfinished),
 }
 
@@ -71,7 +71,7 @@ pub fn with_filter(options: HandlerOptions) -> HandlerOptions {
     HandlerOptions { is_filtered: true, ..options }
 }
 
-/// Called by the driver after a commit, so it must not run user code or block.
+/// Called by the driver after a commit, so it must not block.
 pub(crate) type OnQuarantine = Arc<dyn Fn(&informer_core::store::QuarantineChange) + Send + Sync>;
 
 /// Like [`OnQuarantine`], for a watch event of an object that the filter leaves out.

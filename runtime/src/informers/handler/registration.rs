@@ -228,6 +228,10 @@ impl Registration {
         }
     }
 
+    pub(crate) fn id(&self) -> HandlerId {
+        self.shared.id
+    }
+
     pub(crate) fn add_listener(&self, listener: Arc<Signal>) {
         self.shared.listeners.lock().push(listener);
     }

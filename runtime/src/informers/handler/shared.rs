@@ -89,7 +89,7 @@ impl HandlerShared {
         self.progress.advance_to(Marks { barriers: 0, ..marks });
     }
 
-    pub(super) fn panic_site(&self, resource: &str, call: &HandlerCall<'_>) -> PanicSite {
+    pub(crate) fn panic_site(&self, resource: &str, call: &HandlerCall<'_>) -> PanicSite {
         let key = match call {
             HandlerCall::Added(key) | HandlerCall::Updated(key) | HandlerCall::Deleted(key) => Some(key.to_key()),
             HandlerCall::Synced => None,

@@ -19,6 +19,7 @@ impl<T: Send + Sync + 'static> InformerHandle<T> {
     ///
     /// - A handler or an `events` loop has not processed it yet, or has panicked on it.
     /// - Its key is waiting, in flight or failing in `items`, in the queue of `enqueue_to` or in a controller.
+    /// - The same holds for a key to which `enqueue_mapped` has mapped it.
     /// - The consumer was removed, drained or dropped before the deletion, and may have seen the object.
     ///
     /// Every consumer of the next run receives these deletions. So one is left out if another consumer has finished with it

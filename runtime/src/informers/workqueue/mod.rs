@@ -2,20 +2,25 @@
 //!
 //! The core's [`queue::WorkQueue`] decides which key is next. This module adds the lock, the clock and the waiting.
 //! Unlike in client-go, no background loop moves delayed keys: a waiting worker wakes when the next one is due.
-//! `idle` chooses the thread to wake, `worker` has the worker loops, and `enqueue` the handler that fills a queue.
+//! `idle` chooses the thread to wake, `worker` has the worker loops, and `enqueue` the handlers that fill a queue.
+//! `flush` waits for the workers, after `sources` has waited for those handlers.
 
 pub(crate) mod enqueue;
+mod flush;
 mod idle;
 mod rate_limiter;
 #[cfg(all(test, shuttle))]
 mod schedules;
+mod sources;
 pub(crate) mod stats;
 #[cfg(feature = "async")]
 mod task;
+pub(crate) mod testing;
 #[cfg(all(test, not(shuttle)))]
 mod tests;
 mod worker;
 
+pub use flush::FlushError;
 pub use informer_core::queue::Priority;
 pub use rate_limiter::RateLimiter;
 pub use worker::WorkError;
@@ -23,9 +28,10 @@ pub use worker::WorkError;
 use crate::base::clock::{Clock, random_seed};
 use crate::base::sync::{Arc, Mutex, MutexGuard, Signal, deadline};
 use idle::{IdleThreads, NOT_WOKEN, Pending, Waiter};
-use informer_core::__private::queue::queued_at;
+use informer_core::__private::queue::{has_complete_flush, queued_at};
 use informer_core::queue::{self, QueueConfig, Ticket};
 use informer_core::time::Time;
+use sources::Sources;
 use stats::{Measured, Meter, QueueStats};
 use std::fmt;
 use std::hash::Hash;
@@ -70,6 +76,7 @@ struct Shared<K> {
     changed: Arc<Signal>,
     clock: Clock,
     limiter: RateLimiter<K>,
+    sources: Sources,
 }
 
 /// The core's queue and its waiters, behind the lock.
@@ -112,7 +119,8 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
             #[cfg(feature = "async")]
             timer: None,
         });
-        WorkQueue(Arc::new(Shared { state, changed: Arc::default(), clock: Clock::start(), limiter }))
+        let sources = Sources::default();
+        WorkQueue(Arc::new(Shared { state, changed: Arc::default(), clock: Clock::start(), limiter, sources }))
     }
 
     /// Queues a key, unless it is already waiting. All adds are ignored after [`shut_down`](Self::shut_down).
@@ -131,6 +139,27 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
     pub fn add_after(&self, key: K, delay: Duration) {
         self.count_retry();
         self.update(|queue, _| queue.add_after(self.0.clock.now(), key, delay));
+    }
+
+    /// Queues a key once `quiet` has passed without another call for it, and at the latest `longest` after the first call.
+    /// So a burst of changes causes one run.
+    ///
+    /// It never postpones a retry or an [`add_after`](Self::add_after) of the key. The [shutdown](Self::shut_down) drops
+    /// the key, as it does any delayed one.
+    ///
+    /// ```
+    /// # use informer_runtime::adapters::exports as informer_tokio;
+    /// use informer_tokio::queues::WorkQueue;
+    /// use std::time::Duration;
+    ///
+    /// let queue = WorkQueue::new();
+    /// for _ in 0..1_000 {
+    ///     queue.add_debounced("rebuild", Duration::from_millis(20), Duration::from_secs(1));
+    /// }
+    /// assert_eq!(*queue.get().unwrap(), "rebuild");
+    /// ```
+    pub fn add_debounced(&self, key: K, quiet: Duration, longest: Duration) {
+        self.update(|queue, _| queue.add_debounced(self.0.clock.now(), key, quiet, longest));
     }
 
     /// Counts a failure of the key, and queues it after the rate limiter's delay.
@@ -203,6 +232,7 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
             queue.advance(now);
             queue.shut_down();
         });
+        self.0.sources.progress.notify();
     }
 
     /// True after [`shut_down`](Self::shut_down) or [`drain`](Self::drain).
@@ -398,8 +428,13 @@ impl<K: Clone + Eq + Hash> Drop for WorkItem<K> {
         {
             meter.finished(self.queue.0.clock.now(), started);
         }
-        if let Some(ticket) = self.ticket.take() {
-            self.queue.update(|queue, now| queue.done(now, ticket));
+        let Some(ticket) = self.ticket.take() else { return };
+        let completes_flush = self.queue.update(|queue, now| {
+            queue.done(now, ticket);
+            has_complete_flush(queue)
+        });
+        if completes_flush {
+            self.queue.0.sources.progress.notify();
         }
     }
 }

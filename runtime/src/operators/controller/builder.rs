@@ -229,6 +229,12 @@ impl<T: Object> ControllerBuilder<T> {
         self
     }
 
+    /// Lets the controller run on a standby.
+    pub fn on_every_replica(mut self) -> Self {
+        self.settings.on_every_replica = true;
+        self
+    }
+
     /// Holds a key until the caches contain the writes of its last reconcile.
     pub fn read_own_writes(mut self, timeout: Duration) -> Self {
         self.settings.own_writes_timeout = Some(timeout);

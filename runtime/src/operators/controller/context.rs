@@ -3,6 +3,7 @@
 use super::running::ControllerCore;
 use super::scope::ReconcileScope;
 use crate::base::sync::{Arc, WaitGroup};
+use crate::client::api::RequestScope;
 use crate::client::api::adapter::ClientSettings;
 use crate::informers::cache::lister::Lister;
 use crate::informers::factory::AnyClient;
@@ -122,6 +123,12 @@ impl<T: Send + Sync + 'static> Context<T> {
     /// A long reconcile on a thread should check this and return; an async one is dropped at its next `await`.
     pub fn is_cancelled(&self) -> bool {
         self.scope.as_ref().is_some_and(|scope| scope.is_cancelled())
+    }
+
+    /// True while this reconcile may write. Under `Controller::on_every_replica`, it is false on a standby, and until a new
+    /// leader's caches have caught up. In any controller, it is false once the reconcile [is cancelled](Self::is_cancelled).
+    pub fn is_leader(&self) -> bool {
+        self.scope.as_ref().is_none_or(|scope| scope.may_write())
     }
 
     /// True if this reconcile is part of `Manager::plan`. Its writes to the API server are then dry runs, and it must not

@@ -10,6 +10,7 @@ mod builder;
 mod caches;
 pub(crate) mod calls;
 pub(crate) mod context;
+mod every_replica;
 pub(crate) mod failing_keys;
 mod failures;
 pub(crate) mod fetch;

@@ -130,6 +130,7 @@ impl ControllerCore {
             controller: self.this.clone(),
             id: RunId::of(run),
             term: self.shared.term.load(Ordering::SeqCst),
+            began_on_standby: self.shared.begin_reconcile(),
             is_follow_up: Trigger::of(run) == Trigger::FollowUp,
             stale_read: OnceLock::new(),
             retry_after: Mutex::default(),

@@ -257,7 +257,7 @@ impl ControllerCore {
 
     /// The conditions that hold all keys at once, if one is not met.
     pub(super) fn conditions(&self, state: &ControllerState, leading: bool) -> Conditions {
-        let fresh = self.fresh.load(Ordering::SeqCst)
+        let fresh = (self.fresh.load(Ordering::SeqCst) || self.shared.every_replica.is_some())
             && !state.caches.has_skipped_source()
             && !state.relists.holds(&state.caches.all, &state.caches.listener);
         Conditions { synced: state.started, leading, fresh }
@@ -277,6 +277,7 @@ impl ControllerCore {
         // This is read first, so that any change from here on ends the worker's wait.
         let generation = self.signal.generation();
         self.report_overdue();
+        self.repeat_reconciles_as_leader();
         let now = self.clock.now();
         let check_sources_at = self.check_sources(now, SourceMonitor::check);
         let leading = !self.shared.is_cancelled();
@@ -317,6 +318,17 @@ impl ControllerCore {
             self.report(report);
         }
         work
+    }
+
+    /// Runs every key again once this replica leads, if reconciles have run on the standby without their writes.
+    fn repeat_reconciles_as_leader(&self) {
+        let Some(replica) = self.shared.every_replica.as_ref().filter(|_| self.shared.must_repeat_reconciles()) else {
+            return;
+        };
+        self.enqueue_selected(Trigger::PRIMARY);
+        // A key whose write was refused waits for a retry, and its object may be gone.
+        self.schedule(|state, now| state.dispatcher.skip_delays(now));
+        replica.has_skipped_writes.store(false, Ordering::SeqCst);
     }
 
     /// Holds all keys until the factory's informers have listed again, because the server was restored.
@@ -463,7 +475,7 @@ impl ControllerCore {
 
     fn report_finished(&self, finished: &Finished) {
         // The loss of the Lease fails every running reconcile, and has one warning of its own.
-        if matches!(finished.verdict, Verdict::Retry(_)) && self.shared.lacks_lease() {
+        if matches!(finished.verdict, Verdict::Retry(_)) && self.shared.is_held_by_manager() {
             notify_observer_without_warning(self.observer.as_ref(), &Observed::Reconcile(finished));
         } else {
             self.observe(&Observed::Reconcile(finished));

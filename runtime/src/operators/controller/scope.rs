@@ -40,6 +40,8 @@ pub(super) struct ReconcileScope {
     pub(super) id: RunId,
     /// The value of [`ControllerShared::term`] when the reconcile began. That changes when the Lease is lost.
     pub(super) term: u64,
+    /// The reconcile began on a standby, under `on_every_replica`.
+    pub(super) began_on_standby: bool,
     /// The run is for a timer of the library, and does not call the reconciler.
     pub(super) is_follow_up: bool,
     /// Describes the first cache that this reconcile read while it was unsynced or behind. Once it is set, writes are
@@ -133,7 +135,8 @@ impl ReconcileScope {
 
 impl RequestScope for ReconcileScope {
     fn may_write(&self) -> bool {
-        !self.is_cancelled()
+        let is_standby = self.shared.every_replica.is_some() && (self.began_on_standby || self.shared.lacks_lease());
+        !self.is_cancelled() && !is_standby
     }
 
     // For an API call, the scope ends with the Lease. The end of the reconcile itself is `run.has_ended()`.
@@ -170,6 +173,9 @@ impl RequestScope for ReconcileScope {
     }
 
     fn refusal(&self) -> Option<String> {
+        if self.began_on_standby {
+            return Some("writes are disabled: this replica is not the leader; check cx.is_leader() first".into());
+        }
         let cache = self.stale_read.get()?;
         Some(format!("writes are disabled: this reconcile has read the cache of {cache}; check is_readable() first"))
     }

@@ -1,5 +1,6 @@
 //! [`ControllerShared`]: what a controller shares with its reconciles.
 
+use super::every_replica::EveryReplica;
 use crate::base::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use crate::base::sync::{Arc, OnceLock, Signal, Weak};
 use crate::informers::factory::{AnyClient, RunCondition};
@@ -14,6 +15,8 @@ pub(super) struct ControllerShared {
     /// The primary resource, if the reconciler does not see its objects while they are being deleted.
     pub(super) skipped_deletions: Option<Resource>,
     pub(super) condition: RunCondition,
+    /// Set if the controller also runs while `condition` is false.
+    pub(super) every_replica: Option<EveryReplica>,
     pub(super) aborted: AtomicBool,
     /// How often the Lease was lost. Each reconcile belongs to one term.
     pub(super) term: AtomicU64,
@@ -35,17 +38,48 @@ impl ControllerShared {
 
     /// Cancels the reconciles that began before this call.
     pub(super) fn cancel_term(&self) {
+        if let Some(replica) = &self.every_replica {
+            replica.is_term_ending.store(true, Ordering::SeqCst);
+        }
         self.term.fetch_add(1, Ordering::SeqCst);
         self.on_abort.notify();
     }
 
+    /// Lets reconciles start on the standby, now that those of the lost term have ended.
+    pub(super) fn finish_term(&self) {
+        if let Some(replica) = &self.every_replica {
+            replica.is_term_ending.store(false, Ordering::SeqCst);
+        }
+    }
+
     /// True if the controller's reconciles have to end now.
     pub(super) fn is_cancelled(&self) -> bool {
-        self.aborted.load(Ordering::Acquire) || self.lacks_lease()
+        self.aborted.load(Ordering::Acquire) || self.is_held_by_manager()
     }
 
     /// True if the controller's manager or shard does not let it run.
+    pub(super) fn is_held_by_manager(&self) -> bool {
+        self.every_replica.as_ref().map_or_else(|| self.lacks_lease(), |replica| !replica.may_run())
+    }
+
     pub(super) fn lacks_lease(&self) -> bool {
         self.condition.get().is_some_and(|may_run| !may_run())
+    }
+
+    /// Notes the start of a reconcile. Returns true if it runs on a standby, and so must never write.
+    pub(super) fn begin_reconcile(&self) -> bool {
+        let Some(replica) = self.every_replica.as_ref().filter(|replica| !self.leads(replica)) else { return false };
+        replica.has_skipped_writes.store(true, Ordering::SeqCst);
+        true
+    }
+
+    /// True if the replica has become the leader, and has yet to repeat the reconciles that it ran as a standby.
+    pub(super) fn must_repeat_reconciles(&self) -> bool {
+        let replica = self.every_replica.as_ref();
+        replica.is_some_and(|replica| replica.has_skipped_writes.load(Ordering::SeqCst) && self.leads(replica))
+    }
+
+    fn leads(&self, replica: &EveryReplica) -> bool {
+        !self.lacks_lease() && replica.has_fresh_caches()
     }
 }

@@ -43,7 +43,9 @@ impl FactoryCore {
                 operator.records.lock().clear();
             }
             controller.state.lock().failing.end_term();
+            controller.shared.finish_term();
             controller.enqueue_selected(Trigger::PRIMARY);
+            controller.signal().notify();
         }
     }
 }

@@ -9,6 +9,9 @@ use informer_core::time::Duration;
 impl ControllerCore {
     /// The number of reconciles so far, if none is running, queued or about to be released.
     pub fn reconciles_if_idle(&self) -> Option<u64> {
+        if self.shared.must_repeat_reconciles() && !self.is_stopping() {
+            return None;
+        }
         let state = self.state.lock();
         let now = self.clock.now();
         let is_check_due = state.caches.listener.has_changed()

@@ -36,6 +36,8 @@ impl fmt::Display for StopReason {
 pub enum ManagerError {
     /// The options are invalid, for this reason.
     InvalidOptions(String),
+    /// A function of `Operator::setup` has returned this error with `?`.
+    Setup(Box<dyn std::error::Error + Send + Sync>),
     /// The HTTP server could not listen on this address.
     Listen(SocketAddr, io::Error),
     /// The signal handlers could not be installed.
@@ -91,6 +93,7 @@ impl fmt::Display for ManagerError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             ManagerError::InvalidOptions(reason) => write!(f, "invalid manager options: {reason}"),
+            ManagerError::Setup(cause) => write!(f, "the setup failed: {}", Escaped(&with_sources(&**cause))),
             ManagerError::Listen(address, error) => write!(f, "cannot listen on {address}: {error}"),
             ManagerError::Signals(error) => write!(f, "cannot install the SIGTERM and SIGINT handlers: {error}"),
             ManagerError::NotSynced(error) => write!(f, "{error}"),
@@ -125,6 +128,26 @@ impl fmt::Display for ManagerError {
 informer_core::debug_is_display!(ManagerError);
 
 impl std::error::Error for ManagerError {}
+
+/// For `?` on the library's errors.
+impl<E: Into<Error>> From<E> for ManagerError {
+    fn from(error: E) -> Self {
+        ManagerError::Setup(Box::new(error.into()))
+    }
+}
+
+impl From<io::Error> for ManagerError {
+    fn from(error: io::Error) -> Self {
+        ManagerError::Setup(Box::new(error))
+    }
+}
+
+/// For `?` on any other error, after `.map_err(Box::from)`.
+impl From<Box<dyn std::error::Error + Send + Sync>> for ManagerError {
+    fn from(error: Box<dyn std::error::Error + Send + Sync>) -> Self {
+        ManagerError::Setup(error)
+    }
+}
 
 /// The message of a user's error, followed by those of its sources that it does not already contain.
 pub(super) fn with_sources(error: &(dyn std::error::Error + 'static)) -> String {

@@ -65,6 +65,11 @@ impl Hooks {
         self.synced.load(Ordering::Acquire) && self.may_write()
     }
 
+    /// Like [`may_reconcile`](Self::may_reconcile), with or without the Lease.
+    pub(super) fn is_running(&self) -> bool {
+        self.synced.load(Ordering::Acquire) && !self.closed.load(Ordering::Acquire)
+    }
+
     fn may_write(&self) -> bool {
         let is_leader = || self.elector.get().is_none_or(|elector| elector.is_leader());
         !self.closed.load(Ordering::Acquire) && (self.is_planning() || is_leader())

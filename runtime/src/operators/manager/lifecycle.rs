@@ -8,6 +8,7 @@
 //! While it is running, a replica can become the leader and a standby many times; see `term`.
 
 pub(crate) mod exploration;
+mod namespaces;
 pub(crate) mod needs;
 mod plan;
 mod shutdown;
@@ -33,6 +34,7 @@ use informer_core::__private::leader::{Holder, Term};
 use informer_core::time::Time;
 use plan::Planning;
 use shutdown::Shutdown;
+use std::collections::BTreeSet;
 use std::mem;
 use std::time::{Duration, Instant};
 use term::TermProgress;
@@ -54,6 +56,8 @@ pub struct ManagerCore {
     groups: Vec<ShardGroup>,
     planning: Option<Planning>,
     factory_options: FactoryOptions,
+    /// The namespaces of the manager's `Operator`, if that names any.
+    namespaces: Option<BTreeSet<String>>,
     result: Result<StopReason, ManagerError>,
     sync_timeout: Duration,
     shutdown_timeout: Duration,
@@ -100,6 +104,7 @@ impl ManagerCore {
     ) -> Result<Self, ManagerError> {
         let factory_options = hooks.factory_options(&options);
         let check_warnings = options.needs.check_warnings.clone();
+        let namespaces = options.needs.namespaces.clone();
         let mut needs = options.needs.resolve(&factory.core().config().namespace);
         if let Some(election) = options.election {
             let invalid = |reason| ManagerError::InvalidOptions(format!("leader election: {reason}"));
@@ -110,6 +115,8 @@ impl ManagerCore {
         }
         let condition = Arc::clone(&hooks);
         factory.core().set_run_condition(Arc::new(move || condition.may_reconcile()));
+        let condition = Arc::clone(&hooks);
+        factory.core().replica_condition.get_or_init(|| Arc::new(move || condition.is_running()));
         let handle = ManagerHandle(Arc::new(ManagerShared {
             factory,
             shards: Mutex::default(),
@@ -139,6 +146,7 @@ impl ManagerCore {
             groups: Vec::new(),
             planning: None,
             factory_options,
+            namespaces,
             result: Ok(StopReason::Requested),
             sync_timeout: options.sync_timeout,
             shutdown_timeout: options.shutdown_timeout,
@@ -182,7 +190,7 @@ impl ManagerCore {
     }
 
     /// Implements `Manager::sharded`.
-    pub fn add_sharded<T>(
+    pub fn add_sharded<T: 'static>(
         &mut self,
         sharding: Sharding,
         spec: &InformerSpec<T>,
@@ -191,6 +199,9 @@ impl ManagerCore {
         let invalid = |reason| ManagerError::InvalidOptions(format!("sharding: {reason}"));
         if spec.saved.is_some() {
             return Err(invalid(crate::informers::informer::SHARD_WITH_SAVED_STATE.into()));
+        }
+        if spec.lacks_namespace() && !self.handle.factory().shared().defaults.gives_namespace_to(spec) {
+            self.handle.factory().registry().note_unscoped(&spec.config.reflector);
         }
         let group = ShardGroup::new(sharding, spec.codec.resource(), host, self.handle.factory()).map_err(invalid)?;
         if self.groups.iter().any(|other| other.key() == group.key()) {
@@ -377,6 +388,7 @@ impl ManagerCore {
                 return Some(ManagerStep::Wait(seen, None));
             }
             self.handle.0.hooks.synced.store(true, Ordering::Release);
+            self.handle.factory().wake_controllers();
             self.start_tasks(RunWhen::AfterSync, now);
             self.phase = ManagerPhase::Running;
             self.handle.elector().filter(|_| self.planning.is_none()).cloned().map(ManagerStep::Campaign)

@@ -7,7 +7,7 @@
 //! The state machine decides when a handler is attached. The handler then gets the store's contents as its initial
 //! state, and [`deliver`](Handlers::deliver) pushes each later commit to it.
 
-use crate::base::observe::Observed;
+use crate::base::observe::{HandlerCall, Observed};
 use crate::base::sync::Arc;
 use crate::informers::handler::{AnyChannel, Pushed};
 use crate::informers::informer::InformerState;
@@ -177,9 +177,16 @@ impl Handlers {
         }
         if !quarantine_changes.is_empty() {
             for channel in &self.attached {
-                channel.quarantine_changed(quarantine_changes);
+                channel.quarantine_changed(quarantine_changes, &|key, text| self.report_panic(&**channel, key, text));
             }
         }
+    }
+
+    fn report_panic(&self, channel: &dyn AnyChannel, key: &Key, text: &str) {
+        let InformerState { resource, status, shared, .. } = &*self.state;
+        let call = HandlerCall::Updated(key.borrowed());
+        shared.panics.record(channel.shared().panic_site(&resource.to_string(), &call), text);
+        status.span.in_scope(|| shared.observe(&Observed::HandlerPanic { handler: channel.name(), call, text }));
     }
 
     /// Marks the informer as stopped, and closes all handlers.

@@ -11,6 +11,7 @@ use crate::informers::informer::demand::Demand;
 use crate::informers::informer::{AnyCache, InformerHandle, InformerSpec};
 use crate::informers::workqueue::RateLimiter;
 use crate::operators::controller::caches::SourceCaches;
+use crate::operators::controller::every_replica::EveryReplica;
 use crate::operators::controller::needs::Declared;
 use crate::operators::controller::related::Related;
 use crate::operators::controller::relists::Relists;
@@ -53,6 +54,7 @@ pub(super) struct Settings {
     pub(super) debounce: Duration,
     pub(super) own_writes_timeout: Option<Duration>,
     pub(super) reconcile_undecodable: bool,
+    pub(super) on_every_replica: bool,
     pub(super) cuts_short: bool,
     pub(super) is_for_kube: bool,
     pub(super) field_manager: Option<Arc<str>>,
@@ -184,6 +186,21 @@ impl Settings {
         }
     }
 
+    /// Panics if `on_every_replica` cannot hold for this controller.
+    fn check_every_replica(&self, is_sharded: bool) {
+        assert!(
+            !self.on_every_replica || self.policy.is_none(),
+            "controller {}: on_every_replica needs Controller::start, because Controller::reconcile writes a status and \
+             finalizers; put what every replica does into a second controller",
+            self.name
+        );
+        assert!(
+            !self.on_every_replica || !is_sharded,
+            "controller {}: on_every_replica cannot be used in a shard, which runs on one replica",
+            self.name
+        );
+    }
+
     fn needs_operator_state(&self, factory: &FactoryCore) -> bool {
         self.field_manager.is_some() || self.policy.is_some() || !self.reads.is_empty() || factory.records_runs
     }
@@ -197,6 +214,7 @@ impl Settings {
         let Primary { resource, source: parents, selection, fleet } = primary;
         let parent_cache = Arc::clone(&parents.cache);
         let shard = parent_cache.shard();
+        self.check_every_replica(shard.is_some());
         self.resolve_timeouts();
         let workers = self.worker_count();
         let concurrency = self.adapts_concurrency().then(Concurrency::default);
@@ -315,6 +333,7 @@ impl Settings {
             client: factory.client.clone(),
             tracks_writes: self.own_writes_timeout.is_some(),
             condition: factory.run_condition(),
+            every_replica: self.on_every_replica.then(|| EveryReplica::new(factory)).flatten(),
             aborted: AtomicBool::new(false),
             skipped_deletions: operator.is_some_and(|state| state.rules.has_reconciler).then(|| resource.clone()),
             term: AtomicU64::new(0),

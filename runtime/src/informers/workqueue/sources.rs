@@ -1,0 +1,116 @@
+//! [`Sources`]: the handlers that fill a queue, and a wait for the keys that they have not added yet.
+//!
+//! ```text
+//! the handler has synced ─► its driver adds a barrier to its ring ─► the handler passes the barrier
+//! ```
+//!
+//! The driver does that between commits, so the ring then has every change that the cache has.
+
+use crate::base::sync::{Arc, Mutex, OnceLock, Signal, Weak};
+use crate::informers::handler::{Barrier, BarrierState, Registration};
+use crate::informers::informer::{Command, InformerState};
+
+/// The handlers of `enqueue_to` and `enqueue_mapped` for one queue.
+#[derive(Default)]
+pub(super) struct Sources {
+    all: Mutex<Vec<Source>>,
+    /// Notified whenever a flush may have advanced.
+    pub(super) progress: Arc<Signal>,
+}
+
+#[derive(Clone)]
+struct Source {
+    informer: Weak<InformerState>,
+    handler: Registration,
+}
+
+/// The sources that may still have keys from before one moment.
+pub(super) struct SourceWait {
+    pending: Vec<PendingSource>,
+    progress: Arc<Signal>,
+}
+
+struct PendingSource {
+    source: Source,
+    /// `None` until the driver was sent the request.
+    barrier: Option<Arc<OnceLock<Barrier>>>,
+}
+
+/// Why a source will not add all of its keys.
+pub(super) enum SourceFailure {
+    Stopped,
+    /// With the handler's name.
+    Panicked(String),
+}
+
+impl Sources {
+    pub(super) fn add(&self, informer: &Arc<InformerState>, handler: &Registration) {
+        handler.add_listener(Arc::clone(&self.progress));
+        let mut all = self.all.lock();
+        all.retain(|source| !source.handler.was_removed());
+        all.push(Source { informer: Arc::downgrade(informer), handler: handler.clone() });
+    }
+
+    pub(super) fn begin_wait(&self) -> SourceWait {
+        let pending = self.all.lock().iter().map(|it| PendingSource { source: it.clone(), barrier: None }).collect();
+        SourceWait { pending, progress: Arc::clone(&self.progress) }
+    }
+}
+
+impl SourceWait {
+    /// Returns true once each source has added its keys, or was removed.
+    pub(super) fn poll(&mut self) -> Result<bool, SourceFailure> {
+        let mut index = 0;
+        while let Some(pending) = self.pending.get_mut(index) {
+            if pending.poll(&self.progress)? {
+                self.pending.swap_remove(index);
+            } else {
+                index += 1;
+            }
+        }
+        Ok(self.pending.is_empty())
+    }
+}
+
+impl PendingSource {
+    fn poll(&mut self, progress: &Arc<Signal>) -> Result<bool, SourceFailure> {
+        let handler = &self.source.handler;
+        // Read first, because a removal sets its flag before it closes the handler.
+        let is_closed = handler.is_closed();
+        if handler.was_removed() {
+            return Ok(true);
+        }
+        if is_closed {
+            return Err(SourceFailure::Stopped);
+        }
+        if !handler.has_synced() {
+            return Ok(false);
+        }
+
+        let barrier = self.barrier.get_or_insert_with(|| self.source.request_barrier(progress));
+        match barrier.get().map(Barrier::state) {
+            None | Some(BarrierState::Pending) => Ok(false),
+            Some(BarrierState::Discarded) => Err(SourceFailure::Stopped),
+            Some(BarrierState::Passed) if handler.panics() > 0 => Err(SourceFailure::Panicked(handler.name().into())),
+            Some(BarrierState::Passed) => Ok(true),
+        }
+    }
+}
+
+impl Source {
+    /// If the informer stops first, the result stays empty, and the handler is closed.
+    fn request_barrier(&self, progress: &Arc<Signal>) -> Arc<OnceLock<Barrier>> {
+        let barrier = Arc::new(OnceLock::new());
+        let Some(informer) = self.informer.upgrade() else { return barrier };
+        let reply = Arc::clone(&barrier);
+        let progress = Arc::clone(progress);
+        let id = self.handler.id();
+        informer.post(Command::WhenDelivered(Box::new(move |handlers| {
+            if let Some(handler) = handlers.iter().find(|handler| handler.id() == id) {
+                reply.get_or_init(|| Barrier::append_to(&**handler));
+            }
+            progress.notify();
+        })));
+        barrier
+    }
+}

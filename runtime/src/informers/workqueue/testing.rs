@@ -1,0 +1,47 @@
+//! What `informer-testkit` needs from a work queue.
+
+use super::WorkQueue;
+use informer_core::__private::queue::{failing_keys, has_debounced_keys};
+use std::fmt::Debug;
+use std::hash::Hash;
+
+/// A work queue without its key type.
+pub trait AnyQueue: Debug + Send + Sync {
+    /// How often a key was queued so far, if none is ready or being processed.
+    fn adds_if_idle(&self) -> Option<u64>;
+    /// True if a key waits for the end of its burst.
+    fn has_debounced_keys(&self) -> bool;
+    /// True if a key waits for any delay.
+    fn has_delayed_keys(&self) -> bool;
+    /// Makes every delayed key ready.
+    fn skip_delays(&self);
+    /// The keys that have failed since they last succeeded.
+    fn failing_keys(&self) -> Vec<String>;
+}
+
+impl<K: Clone + Eq + Hash + Debug + Send> AnyQueue for WorkQueue<K> {
+    fn adds_if_idle(&self) -> Option<u64> {
+        // Nobody may be left to take the keys of a queue that was shut down.
+        self.update(|queue, _| {
+            let is_idle = queue.processing() == 0 && (queue.is_empty() || queue.is_shutting_down());
+            is_idle.then(|| queue.adds())
+        })
+    }
+
+    fn has_debounced_keys(&self) -> bool {
+        has_debounced_keys(&self.0.state.lock().queue)
+    }
+
+    fn has_delayed_keys(&self) -> bool {
+        self.0.state.lock().queue.delayed() > 0
+    }
+
+    fn skip_delays(&self) {
+        self.update(informer_core::__private::queue::skip_delays);
+    }
+
+    fn failing_keys(&self) -> Vec<String> {
+        let keys = failing_keys(&self.0.state.lock().queue);
+        keys.iter().map(|key| format!("{key:?}")).collect()
+    }
+}

@@ -74,8 +74,8 @@ impl Worker {
             return Err("the backend is unavailable".into());
         }
 
-        // This key does not run when the app's other ConfigMaps change. To keep a total current, add a handler that
-        // enqueues the apps of `event.old()` and `event.object()`.
+        // This key does not run when the app's other ConfigMaps change. To keep a total current, queue the apps
+        // with `enqueue_mapped`.
         if let Some(app) = map.metadata().label("app") {
             println!("ConfigMaps of the app {app}: {}", self.by_app.count(app));
         }

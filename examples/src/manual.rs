@@ -26,6 +26,7 @@ page!(runtimes, "runtimes.md");
 page!(controllers, "controllers.md");
 page!(optional_kinds, "optional-kinds.md");
 page!(workqueue, "workqueue.md");
+page!(joins, "joins.md");
 page!(informers, "informers.md");
 page!(indexes, "indexes.md");
 page!(life_of_an_event, "life-of-an-event.md");

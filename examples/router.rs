@@ -132,6 +132,7 @@ impl Caches {
     fn endpoints(&self, service: &Key, backend: &IngressServiceBackend) -> Result<BTreeSet<(String, i32)>, Error> {
         let ports = usable(self.services.lookup(service))?;
         let Some(port) = ports.as_ref().and_then(|ports| ports.name_of(backend)) else { return Ok(BTreeSet::new()) };
+        // An index has the last version that decoded, so keep the types of its kind lenient.
         Ok(self.slices_by_service.get(service).iter().flat_map(|slice| slice.ready_endpoints(port)).collect())
     }
 }

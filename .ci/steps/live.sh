@@ -1,6 +1,11 @@
 # Long tests on a live cluster or a real node, and those of the webhooks.
 
 long live required "live cluster, other tests" live_tests live:: --skip ::slow_ --skip previous_release
+router_tests() {
+    local assets
+    assets=$(peers/apiserver/build --where) && KUBEBUILDER_ASSETS=${assets#bin } cargo test --example router -- --ignored
+}
+long live required "real kube-apiserver, example router" router_tests
 gateway_api_tests() {
     local assets module=sigs.k8s.io/gateway-api@v1.4.0
     assets=$(peers/apiserver/build --where) && go mod download $module || return

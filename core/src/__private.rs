@@ -14,7 +14,7 @@ pub mod children {
 /// The workers and metrics of a work queue.
 pub mod queue {
     pub use crate::listener::object_change::of_quarantine;
-    pub use crate::queue::debounce::has_debounced_keys;
+    pub use crate::queue::debounce::end_bursts;
     pub use crate::queue::ending::{AttemptEnd, end_attempt};
     pub use crate::queue::flush::{FlushId, begin_flush, end_flush, failing_keys, has_complete_flush, is_flushed};
 

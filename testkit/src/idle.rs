@@ -195,8 +195,7 @@ impl<'a> Wait<'a> {
             let Some(AtRest { controllers, queue_adds, watched }) = self.check()? else { continue };
             let queues = &self.cluster.queues;
             // A debounced key has not run yet, so it does not count as periodic.
-            if let Some(queue) = queues.iter().find(|queue| queue.has_debounced_keys()) {
-                queue.skip_delays();
+            if queues.iter().any(|queue| queue.end_bursts()) {
                 self.pause("debounced keys keep coming")?;
                 continue;
             }

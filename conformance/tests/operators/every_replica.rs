@@ -38,7 +38,8 @@ impl Writer {
         let writer = Arc::clone(self);
         Operator::new("writer", "1").setup(move |manager| {
             let writer = Arc::clone(&writer);
-            let controller = Controller::new(manager.informer_with(watched())).on_every_replica().workers(2);
+            let controller =
+                Controller::new(manager.informer_with(watched())).on_every_replica().workers(2).supports_plan();
             controller.needs::<ConfigMap>(&["patch"]).start(move |key, cx| Arc::clone(&writer).reconcile(key, cx));
             Ok(())
         })
@@ -48,6 +49,11 @@ impl Writer {
         if key.name() == "slow" {
             self.log.lock().unwrap().push("slow: waits".into());
             drop(self.permits.acquire().await);
+        }
+        if cx.get(&key).is_none() {
+            let cleans_up = key.name() == "cleaned" && cx.is_leader();
+            self.log.lock().unwrap().push(format!("{}: gone, cleaned up {cleans_up}", key.name()));
+            return Ok(Outcome::done());
         }
         let is_leader = cx.is_leader();
         let result = match cx.client().api::<ConfigMap>().merge_patch(&key, &json!({"data": {"seen": "yes"}})).await {
@@ -76,6 +82,12 @@ fn standby_reconciles_and_only_the_leader_writes(cluster: &Cluster) {
     let second = Writer::new();
     let standby = cluster.run(&second.operator()).unwrap();
     second.expect("a: refused, leader false");
+    for name in ["cleaned", "forgotten"] {
+        put(cluster, "default", name);
+        second.expect(&format!("{name}: refused, leader false"));
+        cluster.delete("configmaps", name).unwrap();
+        second.expect(&format!("{name}: gone, cleaned up false"));
+    }
     put(cluster, "default", "slow");
     second.expect("slow: waits");
     first.permits.add_permits(1);
@@ -84,9 +96,12 @@ fn standby_reconciles_and_only_the_leader_writes(cluster: &Cluster) {
     // Nothing changes `a`, and `slow` is still running from before the failover.
     leader.stop().unwrap();
     second.expect("a: wrote, leader true");
+    second.expect("cleaned: gone, cleaned up true");
     second.permits.add_permits(1);
     second.expect("slow: refused, leader false");
     second.expect("slow: wrote, leader true");
+
+    assert_eq!(second.log.lock().unwrap().iter().filter(|line| line.starts_with("forgotten: gone")).count(), 1);
 
     let thief = json!({"spec": {"holderIdentity": "another", "leaseDurationSeconds": 3_600}});
     cluster.patch("leases", "writer", &thief).unwrap();
@@ -109,6 +124,22 @@ fn every_replica_reconciles_and_only_the_leader_writes() {
 #[ignore = "needs a real kube-apiserver"]
 fn every_replica_reconciles_on_a_real_server() {
     standby_reconciles_and_only_the_leader_writes(&Cluster::real().unwrap());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_replica_may_write_at_its_first_reconcile_in_a_plan_and_without_an_election() {
+    let cluster = Cluster::simulated().unwrap();
+    put(&cluster, "default", "a");
+    let planner = Writer::new();
+    let operator = planner.operator().options(|options| options.handle_signals(false).check_needs(false));
+    operator.manager(Client::connect(cluster.config()).unwrap()).unwrap().plan().await.unwrap();
+    assert_eq!(*planner.log.lock().unwrap(), ["a: wrote, leader true"]);
+
+    let alone = Writer::new();
+    let running = cluster.run(&alone.operator().without_leader_election()).unwrap();
+    cluster.idle(running.factory()).await.unwrap();
+    assert_eq!(alone.log.lock().unwrap()[0], "a: wrote, leader true");
+    running.stop_async().await.unwrap();
 }
 
 #[tokio::test]
@@ -177,6 +208,7 @@ async fn setup_can_use_the_question_mark() {
     let operator = Operator::new("parser", "1").setup(|_| {
         let _: LabelSelector = "a in (".parse()?;
         std::fs::read("unreached")?;
+        let _: u16 = "80".parse().map_err(Box::from)?;
         Ok(())
     });
     let error = operator.manager(Client::connect(Cluster::simulated().unwrap().config()).unwrap()).unwrap_err();
@@ -195,8 +227,13 @@ async fn idle_waits_for_queues_and_runs_their_delayed_keys_at_once() {
     let factory: Factory = cluster.factory().unwrap();
     factory.informer_with(watched()).enqueue_to(&keys);
     let debounced = rebuild.clone();
+    let own = keys.clone();
     tokio::spawn(keys.work_async(move |key: Key| {
         let debounced = debounced.clone();
+        if key.name() == "periodic" {
+            own.add_after(key.clone(), hour);
+            own.add_debounced(Key::new("default", "burst"), hour, hour);
+        }
         async move {
             tokio::time::sleep(Duration::from_millis(20)).await;
             debounced.add_debounced((), hour, hour);

@@ -14,6 +14,7 @@ use super::entry::Stage;
 use super::timers::NO_TOKEN;
 use crate::time::{Duration, Time};
 use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
 use core::hash::Hash;
 
 /// The bursts that have not ended, by the slot of their key. Each of these keys has a timer.
@@ -28,10 +29,6 @@ struct Burst {
 }
 
 impl Bursts {
-    pub(super) fn is_empty(&self) -> bool {
-        self.0.is_empty()
-    }
-
     pub(super) fn due(&self, slot: u32) -> Option<Time> {
         self.0.get(&slot).map(|burst| burst.due)
     }
@@ -88,16 +85,22 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
     }
 }
 
-/// True if a key waits for the end of its burst.
-pub fn has_debounced_keys<K>(queue: &WorkQueue<K>) -> bool {
-    !queue.bursts.is_empty()
+/// Makes every debounced key ready now. Returns false if there is none.
+pub fn end_bursts<K>(queue: &mut WorkQueue<K>, now: Time) -> bool {
+    queue.advance(now);
+    let slots = Vec::from_iter(queue.bursts.0.keys().copied());
+    for slot in &slots {
+        queue.remove_timer(*slot);
+        queue.ready_at(*slot, queue.clock.now(), NO_TOKEN);
+    }
+    queue.check_step();
+    !slots.is_empty()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::queue::QueueConfig;
-    use alloc::vec::Vec;
 
     const QUIET: Duration = Duration::from_millis(10);
     const LONGEST: Duration = Duration::from_millis(50);
@@ -115,7 +118,7 @@ mod tests {
             }
         }
         assert_eq!(queue.tracked(), 0);
-        assert!(queue.bursts.is_empty());
+        assert!(queue.bursts.0.is_empty());
         runs
     }
 

@@ -156,7 +156,7 @@ impl<K> WorkQueue<K> {
         }
     }
 
-    fn remove_timer(&mut self, slot: u32) {
+    pub(super) fn remove_timer(&mut self, slot: u32) {
         let position = self.entries[slot as usize].timer;
         if position != NO_TIMER {
             self.timers.remove(position, track_timers(&mut self.entries));

@@ -143,6 +143,45 @@ fn flush_fails_for_a_stopped_informer_until_its_handler_is_removed() {
 }
 
 #[test]
+fn flush_ignores_a_stopped_informer_once_another_fills_the_queue() {
+    on_runtime(|| {
+        let served = serve();
+        let queue = WorkQueue::new();
+        for _ in 0..2 {
+            let factory = factory(&served);
+            factory.informer::<ConfigMap>().enqueue_to(&queue);
+            factory.start();
+            assert_eq!(flush(&queue), Ok(()));
+            block_on(factory.stop(STOP)).unwrap();
+        }
+    });
+}
+
+#[test]
+fn flush_names_a_namespace_that_the_sync_has_left_out() {
+    on_runtime(|| {
+        let served = serve();
+        put(&served, "web/a", "1");
+        put(&served, "shop/b", "2");
+        served.with(|server, _| server.inject(informer_sim::Fault::fail(403).method("GET").always()));
+        let factory = factory(&served);
+        let (maps, namespaces) = factory.multi_namespace(fast_retries(), Vec::<String>::new()).unwrap();
+        let queue = WorkQueue::new();
+        enqueue_values(&maps, &queue);
+        let collector = Collector::start(&queue);
+        factory.start();
+        assert_eq!(flush(&queue), Ok(()));
+
+        namespaces.add("web").unwrap();
+        assert_eq!(flush(&queue), Err(FlushError::NamespaceNotReady(r#"configmaps in namespace "web""#.into())));
+        served.with(|server, _| server.clear_faults());
+        eventually("the namespace is listed", || flush(&queue).is_ok());
+        assert_eq!(collector.take_flushed(), ["1"]);
+        collector.stop();
+    });
+}
+
+#[test]
 fn panic_of_a_mapper_fails_the_flush_and_spares_the_informer() {
     for value in ["1", "bad"] {
         on_runtime(|| {

@@ -472,8 +472,11 @@ macro_rules! controller_methods {
                 /// Makes a controller by key reconcile on a manager's standbys too, for example to keep a table in each replica.
                 ///
                 /// Only the leader may write, so check [`Context::is_leader`](crate::Context::is_leader) first. Any other write to the
-                /// API server fails as not sent, and so does that of a reconcile that began before its replica led. A new leader
-                /// reconciles all existing objects again. As after a restart, it does not repeat an earlier deletion.
+                /// API server fails as not sent, and so does that of a reconcile that began before its replica led. Events are not
+                /// fenced, so each replica records its own.
+                ///
+                /// A new leader reconciles all existing objects again, and each deleted one whose reconcile has called `is_leader` or
+                /// tried to write. A standby keeps those keys until it leads, so do not ask for a key that has nothing to write.
                 ///
                 /// The start panics with [`reconcile`](Self::reconcile), and in a shard.
                 #[must_use]

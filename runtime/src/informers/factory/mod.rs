@@ -71,7 +71,8 @@ pub struct FactoryCore {
     pub(crate) dependents: Arc<Dependents>,
     pub(crate) halted: Arc<halted::HaltedControllers>,
     run_condition: RunCondition,
-    /// Takes the place of the run condition for a controller that runs on every replica. A manager sets it.
+    /// Takes the place of the run condition for a controller that runs on every replica. A manager with an election
+    /// sets it.
     pub(crate) replica_condition: OnceLock<Arc<dyn Fn() -> bool + Send + Sync>>,
     /// Set if the factory belongs to a manager.
     pub(crate) supervisor: OnceLock<Weak<dyn supervisor::ManagerStatus>>,

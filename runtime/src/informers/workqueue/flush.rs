@@ -21,10 +21,13 @@ const LISTED_KEYS: usize = 5;
 pub enum FlushError<K> {
     /// Every key has had its attempt, and these have failed since they last succeeded. Their retries go on.
     Failed(Vec<K>),
+    /// Every key has had its attempt, but a multi-namespace informer is not synced in one of its namespaces, or is forbidden
+    /// there. The string names the resource and the namespace.
+    NamespaceNotReady(String),
     /// The timeout has expired first.
     TimedOut,
-    /// The queue was shut down, or an informer that fills it has stopped. To go on without that informer, remove its
-    /// handler.
+    /// The queue was shut down, or an informer that fills it has stopped. That informer counts until its handler is
+    /// removed, or the queue gets another one.
     Stopped,
     /// The function of the `enqueue_mapped` handler with this name has panicked, so keys may be missing for good.
     Panicked(String),
@@ -37,9 +40,9 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
     /// It first waits until each informer with an `enqueue_to` or `enqueue_mapped` for this queue has synced, and has
     /// added the keys of everything in its cache. It cannot know about a handler of your own.
     ///
-    /// It waits for [debounced](Self::add_debounced) keys, but not for a retry or the delay of
-    /// [`add_after`](Self::add_after). Later adds do not prolong it, so it also returns on a busy queue. A worker of this
-    /// queue must not call it, because it would wait for its own key.
+    /// It waits for the end of a [debounced](Self::add_debounced) key's burst, but not for a retry or the delay of
+    /// [`add_after`](Self::add_after). It does not wait for keys that are added later, so it also returns on a busy queue.
+    /// A worker of this queue must not call it, because it would wait for its own key.
     ///
     /// ```
     /// # use informer_runtime::adapters::exports as informer_tokio;
@@ -127,6 +130,9 @@ impl<'a, K: Clone + Eq + Hash> FlushWait<'a, K> {
         if !is_flushed(queue, flush) {
             return Poll::Pending;
         }
+        if let Some(namespace) = self.sources.unready_namespace.take() {
+            return Poll::Ready(Err(FlushError::NamespaceNotReady(namespace)));
+        }
         let failed = failing_keys(queue);
         Poll::Ready(if failed.is_empty() { Ok(()) } else { Err(FlushError::Failed(failed)) })
     }
@@ -146,6 +152,9 @@ impl<K: fmt::Debug> fmt::Display for FlushError<K> {
             FlushError::Failed(keys) => {
                 let listed = format!("{:?}", &keys[..keys.len().min(LISTED_KEYS)]);
                 write!(f, "the workers have failed for {} of the keys, including {}", keys.len(), Escaped(&listed))
+            }
+            FlushError::NamespaceNotReady(subject) => {
+                write!(f, "the queue may lack keys, because the cache of {} is not ready", Escaped(subject))
             }
             FlushError::TimedOut => f.write_str("the queue was not flushed in time; do its workers and informers run?"),
             FlushError::Stopped => f.write_str("the queue was shut down, or one of its informers has stopped"),

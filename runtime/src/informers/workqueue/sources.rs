@@ -27,6 +27,8 @@ struct Source {
 /// The sources that may still have keys from before one moment.
 pub(super) struct SourceWait {
     pending: Vec<PendingSource>,
+    /// A namespace whose keys a finished source may lack, with its resource.
+    pub(super) unready_namespace: Option<String>,
     progress: Arc<Signal>,
 }
 
@@ -47,13 +49,14 @@ impl Sources {
     pub(super) fn add(&self, informer: &Arc<InformerState>, handler: &Registration) {
         handler.add_listener(Arc::clone(&self.progress));
         let mut all = self.all.lock();
-        all.retain(|source| !source.handler.was_removed());
+        // A new source may replace one whose informer has stopped.
+        all.retain(|source| !source.handler.is_closed());
         all.push(Source { informer: Arc::downgrade(informer), handler: handler.clone() });
     }
 
     pub(super) fn begin_wait(&self) -> SourceWait {
         let pending = self.all.lock().iter().map(|it| PendingSource { source: it.clone(), barrier: None }).collect();
-        SourceWait { pending, progress: Arc::clone(&self.progress) }
+        SourceWait { pending, unready_namespace: None, progress: Arc::clone(&self.progress) }
     }
 }
 
@@ -62,7 +65,7 @@ impl SourceWait {
     pub(super) fn poll(&mut self) -> Result<bool, SourceFailure> {
         let mut index = 0;
         while let Some(pending) = self.pending.get_mut(index) {
-            if pending.poll(&self.progress)? {
+            if pending.poll(&self.progress, &mut self.unready_namespace)? {
                 self.pending.swap_remove(index);
             } else {
                 index += 1;
@@ -73,7 +76,7 @@ impl SourceWait {
 }
 
 impl PendingSource {
-    fn poll(&mut self, progress: &Arc<Signal>) -> Result<bool, SourceFailure> {
+    fn poll(&mut self, progress: &Arc<Signal>, unready_namespace: &mut Option<String>) -> Result<bool, SourceFailure> {
         let handler = &self.source.handler;
         // Read first, because a removal sets its flag before it closes the handler.
         let is_closed = handler.is_closed();
@@ -87,7 +90,11 @@ impl PendingSource {
             return Ok(false);
         }
 
-        let barrier = self.barrier.get_or_insert_with(|| self.source.request_barrier(progress));
+        let barrier = self.barrier.get_or_insert_with(|| {
+            // Before the barrier, which does not cover a namespace that is listed after it.
+            *unready_namespace = unready_namespace.take().or_else(|| self.source.unready_namespace());
+            self.source.request_barrier(progress)
+        });
         match barrier.get().map(Barrier::state) {
             None | Some(BarrierState::Pending) => Ok(false),
             Some(BarrierState::Discarded) => Err(SourceFailure::Stopped),
@@ -98,6 +105,14 @@ impl PendingSource {
 }
 
 impl Source {
+    /// A multi-namespace informer counts as synced without a namespace that is forbidden or keeps failing.
+    fn unready_namespace(&self) -> Option<String> {
+        let informer = self.informer.upgrade()?;
+        let namespaces = informer.namespaces.as_ref()?;
+        let name = namespaces.wanted().into_iter().find(|name| !namespaces.is_ready(name))?;
+        Some(format!("{} in namespace {name:?}", informer.resource))
+    }
+
     /// If the informer stops first, the result stays empty, and the handler is closed.
     fn request_barrier(&self, progress: &Arc<Signal>) -> Arc<OnceLock<Barrier>> {
         let barrier = Arc::new(OnceLock::new());

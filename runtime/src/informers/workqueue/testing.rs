@@ -1,7 +1,7 @@
 //! What `informer-testkit` needs from a work queue.
 
 use super::WorkQueue;
-use informer_core::__private::queue::{failing_keys, has_debounced_keys};
+use informer_core::__private::queue::{end_bursts, failing_keys};
 use std::fmt::Debug;
 use std::hash::Hash;
 
@@ -9,8 +9,8 @@ use std::hash::Hash;
 pub trait AnyQueue: Debug + Send + Sync {
     /// How often a key was queued so far, if none is ready or being processed.
     fn adds_if_idle(&self) -> Option<u64>;
-    /// True if a key waits for the end of its burst.
-    fn has_debounced_keys(&self) -> bool;
+    /// Makes every debounced key ready. Returns false if there is none.
+    fn end_bursts(&self) -> bool;
     /// True if a key waits for any delay.
     fn has_delayed_keys(&self) -> bool;
     /// Makes every delayed key ready.
@@ -28,8 +28,8 @@ impl<K: Clone + Eq + Hash + Debug + Send> AnyQueue for WorkQueue<K> {
         })
     }
 
-    fn has_debounced_keys(&self) -> bool {
-        has_debounced_keys(&self.0.state.lock().queue)
+    fn end_bursts(&self) -> bool {
+        self.update(end_bursts)
     }
 
     fn has_delayed_keys(&self) -> bool {

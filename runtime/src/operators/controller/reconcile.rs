@@ -10,7 +10,7 @@ use super::trigger::Trigger;
 use crate::base::guard;
 use crate::base::observe::trace::{Lookups, Trace};
 use crate::base::observe::tracing::Span;
-use crate::base::sync::atomic::Ordering;
+use crate::base::sync::atomic::{AtomicBool, Ordering};
 use crate::base::sync::{Arc, Mutex, OnceLock};
 use crate::client::api::{RequestScope, with_scope};
 use crate::informers::informer::{AnyCache, InformerHandle};
@@ -130,7 +130,8 @@ impl ControllerCore {
             controller: self.this.clone(),
             id: RunId::of(run),
             term: self.shared.term.load(Ordering::SeqCst),
-            began_on_standby: self.shared.begin_reconcile(),
+            began_on_standby: self.shared.is_standby(),
+            has_skipped_write: AtomicBool::new(false),
             is_follow_up: Trigger::of(run) == Trigger::FollowUp,
             stale_read: OnceLock::new(),
             retry_after: Mutex::default(),
@@ -157,6 +158,7 @@ impl ControllerCore {
 
     /// Records the verdict in the rollout, the plan and the trace, and then ends the run.
     fn record(&self, trace: &Trace, run: Run, environment: Environment, verdict: Verdict) {
+        environment.scope.record_for_new_leader();
         self.record_in_rollout(&environment.scope);
         self.record_in_plan(&environment.scope, &verdict);
         if let Some(lookups) = &environment.lookups {

@@ -257,7 +257,9 @@ impl ControllerCore {
 
     /// The conditions that hold all keys at once, if one is not met.
     pub(super) fn conditions(&self, state: &ControllerState, leading: bool) -> Conditions {
-        let fresh = (self.fresh.load(Ordering::SeqCst) || self.shared.every_replica.is_some())
+        // A plan runs each key once, so that run must be able to write.
+        let runs_on_standby = self.shared.every_replica.is_some() && self.plan.get().is_none();
+        let fresh = (self.fresh.load(Ordering::SeqCst) || runs_on_standby)
             && !state.caches.has_skipped_source()
             && !state.relists.holds(&state.caches.all, &state.caches.listener);
         Conditions { synced: state.started, leading, fresh }
@@ -320,15 +322,17 @@ impl ControllerCore {
         work
     }
 
-    /// Runs every key again once this replica leads, if reconciles have run on the standby without their writes.
+    /// Repeats the reconciles that ran on the standby, once this replica leads.
     fn repeat_reconciles_as_leader(&self) {
-        let Some(replica) = self.shared.every_replica.as_ref().filter(|_| self.shared.must_repeat_reconciles()) else {
-            return;
-        };
-        self.enqueue_selected(Trigger::PRIMARY);
-        // A key whose write was refused waits for a retry, and its object may be gone.
-        self.schedule(|state, now| state.dispatcher.skip_delays(now));
-        replica.has_skipped_writes.store(false, Ordering::SeqCst);
+        let Some(replica) = self.shared.new_leader() else { return };
+        let existing = (self.selection)();
+        // Taken under the controller's lock, so that the controller does not look idle before the keys are queued.
+        self.schedule(|state, now| {
+            let Some(others) = replica.to_repeat.lock().take() else { return };
+            for key in existing.into_iter().chain(others) {
+                state.dispatcher.enqueue_event(now, key, Priority::Low, Trigger::PRIMARY.number());
+            }
+        });
     }
 
     /// Holds all keys until the factory's informers have listed again, because the server was restored.

@@ -16,7 +16,7 @@ use super::running::ControllerCore;
 use super::shared::ControllerShared;
 use super::state::ControllerState;
 use crate::base::error::Error;
-use crate::base::sync::atomic::Ordering;
+use crate::base::sync::atomic::{AtomicBool, Ordering};
 use crate::base::sync::{Arc, Mutex, OnceLock, Weak};
 use crate::client::api::plan_hook::PlanHook;
 use crate::client::api::server_wait::ServerWait;
@@ -42,6 +42,8 @@ pub(super) struct ReconcileScope {
     pub(super) term: u64,
     /// The reconcile began on a standby, under `on_every_replica`.
     pub(super) began_on_standby: bool,
+    /// It has called `is_leader` or tried to write, and this replica did not lead.
+    pub(super) has_skipped_write: AtomicBool,
     /// The run is for a timer of the library, and does not call the reconciler.
     pub(super) is_follow_up: bool,
     /// Describes the first cache that this reconcile read while it was unsynced or behind. Once it is set, writes are
@@ -61,6 +63,15 @@ impl ReconcileScope {
     /// True if the controller was aborted or may not run, the Lease of this term was lost, or an unsynced cache was read.
     pub(super) fn is_cancelled(&self) -> bool {
         self.shared.is_cancelled() || self.has_lost_lease() || self.stale_read.get().is_some()
+    }
+
+    /// Under `on_every_replica`, lets a new leader repeat this reconcile if it could not write.
+    pub(super) fn record_for_new_leader(&self) {
+        let Some(replica) = &self.shared.every_replica else { return };
+        let has_skipped_write = self.has_skipped_write.load(Ordering::SeqCst);
+        if self.began_on_standby || has_skipped_write {
+            replica.record(&self.run.key, has_skipped_write);
+        }
     }
 
     fn has_lost_lease(&self) -> bool {
@@ -135,7 +146,10 @@ impl ReconcileScope {
 
 impl RequestScope for ReconcileScope {
     fn may_write(&self) -> bool {
-        let is_standby = self.shared.every_replica.is_some() && (self.began_on_standby || self.shared.lacks_lease());
+        let is_standby = self.began_on_standby || self.shared.is_standby();
+        if is_standby {
+            self.has_skipped_write.store(true, Ordering::SeqCst);
+        }
         !self.is_cancelled() && !is_standby
     }
 

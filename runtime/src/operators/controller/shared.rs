@@ -66,17 +66,14 @@ impl ControllerShared {
         self.condition.get().is_some_and(|may_run| !may_run())
     }
 
-    /// Notes the start of a reconcile. Returns true if it runs on a standby, and so must never write.
-    pub(super) fn begin_reconcile(&self) -> bool {
-        let Some(replica) = self.every_replica.as_ref().filter(|replica| !self.leads(replica)) else { return false };
-        replica.has_skipped_writes.store(true, Ordering::SeqCst);
-        true
+    /// True if the controller runs on every replica, and this one does not lead or has yet to catch up.
+    pub(super) fn is_standby(&self) -> bool {
+        self.every_replica.as_ref().is_some_and(|replica| !self.leads(replica))
     }
 
-    /// True if the replica has become the leader, and has yet to repeat the reconciles that it ran as a standby.
-    pub(super) fn must_repeat_reconciles(&self) -> bool {
-        let replica = self.every_replica.as_ref();
-        replica.is_some_and(|replica| replica.has_skipped_writes.load(Ordering::SeqCst) && self.leads(replica))
+    /// Returns the controller's state if the replica leads, and has yet to repeat the reconciles of the standby.
+    pub(super) fn new_leader(&self) -> Option<&EveryReplica> {
+        self.every_replica.as_ref().filter(|replica| replica.to_repeat.lock().is_some() && self.leads(replica))
     }
 
     fn leads(&self, replica: &EveryReplica) -> bool {

@@ -9,16 +9,14 @@ use informer_core::time::Duration;
 impl ControllerCore {
     /// The number of reconciles so far, if none is running, queued or about to be released.
     pub fn reconciles_if_idle(&self) -> Option<u64> {
-        if self.shared.must_repeat_reconciles() && !self.is_stopping() {
-            return None;
-        }
         let state = self.state.lock();
         let now = self.clock.now();
         let is_check_due = state.caches.listener.has_changed()
             || state.admission.has_unchecked_change()
             || state.admission.deadline().is_some_and(|at| at <= now);
         let is_about_to_release = is_check_due && !self.is_stopping() && state.awaits_writes();
-        let idle = state.dispatcher.is_idle() && !is_about_to_release;
+        let is_about_to_repeat = self.shared.new_leader().is_some() && !self.is_stopping();
+        let idle = state.dispatcher.is_idle() && !is_about_to_release && !is_about_to_repeat;
         idle.then(|| state.dispatcher.counts().reconciles)
     }
 

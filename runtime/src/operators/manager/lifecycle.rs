@@ -112,11 +112,11 @@ impl ManagerCore {
             needs.add_election(elector.key());
             factory.core().installation_lease().get_or_init(|| elector.key().clone());
             hooks.elector.get_or_init(|| Arc::new(elector));
+            let condition = Arc::clone(&hooks);
+            factory.core().replica_condition.get_or_init(|| Arc::new(move || condition.is_running()));
         }
         let condition = Arc::clone(&hooks);
         factory.core().set_run_condition(Arc::new(move || condition.may_reconcile()));
-        let condition = Arc::clone(&hooks);
-        factory.core().replica_condition.get_or_init(|| Arc::new(move || condition.is_running()));
         let handle = ManagerHandle(Arc::new(ManagerShared {
             factory,
             shards: Mutex::default(),

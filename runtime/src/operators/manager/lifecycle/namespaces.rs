@@ -36,7 +36,8 @@ impl ManagerCore {
         Err(ManagerError::InvalidOptions(format!(
             "the operator is limited to some namespaces, but Operator::setup would watch {} in all of them; request the \
              informer with manager.informer() or manager.informer_with(spec), which follow --watch-namespace, or state its \
-             namespace with InformerSpec::namespace, where \"\" means all",
+             namespace with InformerSpec::namespace, where \"\" means all. For manages_kind and fetches, use \
+             Operator::controller, or manages and fetches_in",
             Vec::from_iter(unscoped).join(", ")
         )))
     }

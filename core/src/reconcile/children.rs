@@ -50,6 +50,7 @@ struct Stated {
     fingerprint: u64,
     /// The stored child may rightly differ from a new one.
     keeps_values: bool,
+    has_owner: bool,
 }
 
 #[derive(Clone, Copy, Default, PartialEq)]
@@ -65,7 +66,11 @@ impl Children {
     /// Adds a child. The error says why the call is invalid.
     pub(super) fn state(&mut self, id: &ChildRef, desired: &Desired) -> Result<(), &'static str> {
         self.check_open()?;
-        let stated = Stated { fingerprint: desired.fingerprint, keeps_values: desired.keeps_values() };
+        let stated = Stated {
+            fingerprint: desired.fingerprint,
+            keeps_values: desired.keeps_values(),
+            has_owner: desired.has_owner(),
+        };
         check_same(self.stated.entry(id.clone()).or_insert(stated).fingerprint, desired.fingerprint)
     }
 
@@ -186,6 +191,12 @@ impl Children {
 
     pub(super) fn applied_ids<'a>(&'a self, caches: &'a dyn Caches) -> BTreeSet<ObjectId<'a>> {
         self.applied.iter().map(|child| ObjectId::new(caches.resource(&child.id), &child.id.key)).collect()
+    }
+
+    /// The applied children, without those that outlive the parent.
+    pub(super) fn applied_and_owned(&self) -> BTreeSet<&ChildRef> {
+        let applied = self.applied.iter().map(|child| &child.id);
+        applied.filter(|id| self.stated.get(*id).is_some_and(|stated| stated.has_owner)).collect()
     }
 
     /// The recovery instructions for each [lost](Self::add_lost) child, by the name of its note.

@@ -15,6 +15,7 @@ use crate::controller::ending::Conclusion;
 use crate::object::Condition;
 use crate::operator::children::Note;
 use crate::operator::ready_notes::ReadyNotes;
+use crate::operator::rollout::keeps_running;
 use crate::operator::status::{ProgressDelay, StatusReport};
 use crate::time::Duration;
 use alloc::boxed::Box;
@@ -83,9 +84,24 @@ impl<'a> WriteReport<'a> {
             is_waiting: ready.is_waiting && machine.caches.fleet().is_some(),
             lost: self.lost_children(machine)?,
             inputs: input_record(machine, self.cached)?,
+            workloads: self.workload_count(machine)?,
         };
         let notes = notes.beside(&ready.condition);
         Ok([ready.condition, notes].into())
+    }
+
+    /// See [`ReadyNotes::workloads`]. Only a complete reconcile changes it.
+    fn workload_count(&self, machine: &Machine<'_>) -> Result<Option<usize>, Failure> {
+        if machine.caches.fleet().is_none() {
+            return Ok(None);
+        }
+        if !machine.run.has_pruned() {
+            let parent = self.cached.masked(ProgressDelay::FIELDS)?;
+            return Ok(ReadyNotes::read(&parent, machine.rules.ready_type()).workloads);
+        }
+        let children = machine.run.children.applied_and_owned();
+        let count = children.into_iter().filter(|id| keeps_running(machine.caches.resource(id))).count();
+        Ok((count > 1).then_some(count))
     }
 
     /// The children with data that are missing, each by the name of its note. A child stays in this set until it is

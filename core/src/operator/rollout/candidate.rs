@@ -47,6 +47,8 @@ pub struct Candidate {
     pub(super) is_canary: bool,
     ready: Value,
     ready_notes_say_waiting: bool,
+    /// See [`ReadyNotes::workloads`].
+    applied_workloads: Option<usize>,
 
     // `add_kind` sets these from the controller's kinds of children. A custom kind may not run Pods after all.
     has_workload_kind: bool,
@@ -129,6 +131,7 @@ impl Candidate {
         let metadata = metadata(parent);
         let state = RolloutState::read(parent, condition_type);
         let is_complete = state.as_ref().is_some_and(|state| state.phase == RolloutPhase::Complete);
+        let ready_notes = ReadyNotes::read(parent, ready_type);
         Candidate {
             created_at: created_at(parent, condition_type).filter(|_| state.is_none()).map(String::from),
             state,
@@ -138,7 +141,8 @@ impl Candidate {
             generation: metadata.generation(),
             annotation: metadata.annotation(ROLLOUT_ANNOTATION).unwrap_or_default().into(),
             is_canary: metadata.label(ROLLOUT_ANNOTATION) == Some(CANARY),
-            ready_notes_say_waiting: ReadyNotes::read(parent, ready_type).is_waiting,
+            ready_notes_say_waiting: ready_notes.is_waiting,
+            applied_workloads: ready_notes.workloads,
             ready: condition(parent, ready_type).0.clone(),
             ..Candidate::default()
         }
@@ -209,7 +213,14 @@ impl Candidate {
     }
 
     pub(super) fn lacks_workload(&self) -> bool {
-        self.has_built_in_workload_kind && !self.has_workload()
+        (self.has_built_in_workload_kind && !self.has_workload()) || self.former_workload_count().is_some()
+    }
+
+    /// The number of workloads at its last complete reconcile, if it has fewer. The rollout's own notes cannot show a
+    /// loss from before the wait.
+    pub(super) fn former_workload_count(&self) -> Option<usize> {
+        let existing = self.children.iter().filter(|child| child.is_workload).count();
+        self.applied_workloads.filter(|applied| existing < *applied)
     }
 
     /// True if only custom resources without an owner stand for its workloads. The restore may have left out the real one.

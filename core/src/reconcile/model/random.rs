@@ -177,6 +177,11 @@ fn children_and_finalizers_go_only_with_proof() {
 }
 
 #[test]
+fn history_that_loses_a_stateful_set_as_the_wait_begins_has_no_false_ready() {
+    deletions(122);
+}
+
+#[test]
 #[ignore = "heavy"]
 fn heavy_random_histories_reach_each_path_that_deletes() {
     assert!((0..20).any(|seed| stuck_pods(seed).stuck_pods > 0));

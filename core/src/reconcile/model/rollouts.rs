@@ -1,6 +1,7 @@
 //! Particular histories of rollouts, with exact numbers.
 
 use super::app::{GOOD, Release, Spec, Token};
+use super::databases::Database;
 use super::incidents::Incident;
 use super::pods::{Flaw, START_SECONDS};
 use super::reconciler::{Habit, Mishap};
@@ -322,4 +323,32 @@ fn secret_of_a_held_pod_takes_no_second_slot_while_its_workload_is_skipped() {
     world.deploy(Release { config: 2, ..NEXT });
     world.assert_nothing_is_written_at_rest();
     assert!(world.has_note(0, " skipped") && world.exists(&world.setup.app(0).token()));
+}
+
+/// A parent with a StatefulSet and three custom children, whose rollout admits nobody.
+fn with_databases() -> World {
+    let spec = Spec { databases: [true; 3], ..Spec::default() };
+    World::new(1, Setup { parents: 1, spec, has_databases: true, max_parents: Some(0), ..Setup::default() })
+}
+
+#[test]
+fn workload_that_is_deleted_before_the_wait_is_missed_beside_custom_children() {
+    let mut world = with_databases();
+    world.server.delete(&world.setup.app(0).child(Kind::StatefulSet));
+    world.deploy(Release { config: 2, ..NEXT });
+    world.react();
+    world.run_for(60);
+    assert_eq!(world.count(RolloutPhase::Waiting), 1);
+    world.assert_ready_says("AwaitingRepair", "one of its 4 workloads is missing");
+}
+
+#[test]
+fn parent_that_has_dropped_a_custom_child_waits_and_is_ready() {
+    let mut world = with_databases();
+    world.happen(Incident::ToggleDatabase(Database::Stateless), 0);
+    world.run_for(HOUR);
+    world.deploy(Release { config: 2, ..NEXT });
+    world.run_for(60);
+    assert_eq!(world.count(RolloutPhase::Waiting), 1);
+    assert!(world.is_ready(0));
 }

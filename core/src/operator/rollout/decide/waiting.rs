@@ -32,6 +32,8 @@ impl Case<'_> {
             (AWAITING_REPAIR, format!("{child} is missing, and is not created"))
         } else if let Some(count) = self.parent.former_child_count(notes) {
             (AWAITING_REPAIR, format!("one of its {count} children is missing, and is not created"))
+        } else if let Some(count) = self.parent.former_workload_count() {
+            (AWAITING_REPAIR, format!("one of its {count} workloads is missing, and is not created"))
         } else if self.parent.lacks_workload() {
             (AWAITING_REPAIR, "it has no workload, and gets none".into())
         } else if self.parent.may_lack_workload() {

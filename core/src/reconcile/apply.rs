@@ -19,6 +19,7 @@ use super::claims::GuardClaims;
 use super::failure::Failure;
 use super::io::{ChildEffect, Limitation, Notice, Request, into_items};
 use super::machine::{Machine, Procedure, StepResult};
+use super::password_lifetime::{annotate_lifetime, check_applied_password, settle_lifetime};
 use super::passwords::annotate_generated_secret;
 use super::rollout::AskRollout;
 use super::rollout_reports::warn_of_unstaged_change;
@@ -96,7 +97,8 @@ impl<'a> ApplyChild<'a> {
         child: Child,
         is_parent_alive: bool,
     ) -> Result<Self, Failure> {
-        let (id, desired) = register_child(machine, child)?;
+        let (id, mut desired) = register_child(machine, child)?;
+        settle_lifetime(machine, &id, &mut desired)?;
         let kind = caches.kind(id.kind);
         let mode = if !is_parent_alive || machine.is_parent_leaving() {
             ApplyMode::ReadOnly
@@ -149,6 +151,8 @@ impl<'a> ApplyChild<'a> {
             if let Some(parent_created) = self.apply.generates_secret_for() {
                 annotate_generated_secret(machine, parent_created, self.apply.is_renewal, body);
             }
+            let is_new = self.apply.stored().is_null() && !self.apply.is_renewal;
+            annotate_lifetime(machine, &self.id, self.apply.desired(), is_new, body);
             if self.apply.stored().is_null() && self.apply.desired().may_start_below_its_claims() {
                 let list = Request::by_fields(CLAIMS, self.id.key.namespace(), String::new(), false);
                 return Ok(machine.send(list, State::CountingClaims(body.take())));
@@ -279,6 +283,7 @@ impl<'a> ApplyChild<'a> {
             self.kind.changed(&child);
         }
         machine.run.children.add_applied(Arc::clone(&child));
+        check_applied_password(machine, &self.id)?;
         let replacement = ReplaceStuckPod::start(machine, &child)?;
         Ok(State::ReplacingPod(child, replacement.into()))
     }

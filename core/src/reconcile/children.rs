@@ -12,7 +12,7 @@
 use super::caches::{Caches, ChildContent, ChildRef, ChildState};
 use crate::object::{Key, Resource};
 use crate::operator::Readiness;
-use crate::operator::children::Desired;
+use crate::operator::children::{Desired, mentioned_secrets};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::String;
@@ -51,6 +51,9 @@ struct Stated {
     /// The stored child may rightly differ from a new one.
     keeps_values: bool,
     has_owner: bool,
+    is_owned_password: bool,
+    /// The Secrets that it names, if it is a StatefulSet with retained claims.
+    secrets_of_claims: Vec<String>,
 }
 
 #[derive(Clone, Copy, Default, PartialEq)]
@@ -70,6 +73,8 @@ impl Children {
             fingerprint: desired.fingerprint,
             keeps_values: desired.keeps_values(),
             has_owner: desired.has_owner(),
+            is_owned_password: desired.is_owned_password(),
+            secrets_of_claims: if desired.retains_claims() { mentioned_secrets(desired.initial()) } else { Vec::new() },
         };
         check_same(self.stated.entry(id.clone()).or_insert(stated).fingerprint, desired.fingerprint)
     }
@@ -159,6 +164,29 @@ impl Children {
 
     pub(super) fn is_stated(&self, id: &ChildRef) -> bool {
         self.stated.contains_key(id)
+    }
+
+    /// True if the child was stated as an [owned password](Desired::is_owned_password).
+    pub(super) fn is_owned_password(&self, id: &ChildRef) -> bool {
+        self.stated.get(id).is_some_and(|stated| stated.is_owned_password)
+    }
+
+    /// The pairs of an owned password and a StatefulSet with retained claims that names it, of which `id` is one half.
+    pub(super) fn passwords_of_claims(&self, id: &ChildRef) -> Vec<(ChildRef, ChildRef)> {
+        let Some(own) = self.stated.get(id).filter(|it| it.is_owned_password || !it.secrets_of_claims.is_empty())
+        else {
+            return Vec::new();
+        };
+        let names = |set: &Stated, secret: &ChildRef| set.secrets_of_claims.iter().any(|it| it == secret.key.name());
+        let mut pairs = Vec::new();
+        for (other_id, other) in self.stated.iter().filter(|(it, _)| it.key.namespace() == id.key.namespace()) {
+            if own.is_owned_password && names(other, id) {
+                pairs.push((id.clone(), other_id.clone()));
+            } else if other.is_owned_password && names(own, other_id) {
+                pairs.push((other_id.clone(), id.clone()));
+            }
+        }
+        pairs
     }
 
     pub(super) fn is_shared(&self, id: &ChildRef) -> bool {

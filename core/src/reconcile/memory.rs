@@ -70,6 +70,8 @@ pub struct ChildRecord {
     pub(super) churn: Churn,
     /// It was last applied as a StatefulSet whose volumes may be lost.
     pub(super) is_disposable: bool,
+    /// It is a Secret that a stated StatefulSet with retained claims has named, so it is going to outlive the parent.
+    pub(super) opens_claims: bool,
     /// It may have shared fields to remove, which the cache need not show yet.
     pub(super) is_shared: bool,
     /// The current reconcile has used the record.
@@ -262,6 +264,7 @@ impl ChildRecord {
             memory: ChildMemory::default(),
             churn: Churn::default(),
             is_disposable: false,
+            opens_claims: false,
             is_shared: false,
             is_used: true,
             spared: None,

@@ -41,6 +41,7 @@ mod memory;
 mod misfit_warning;
 #[cfg(test)]
 mod model;
+mod password_lifetime;
 mod passwords;
 mod prune;
 mod publish;

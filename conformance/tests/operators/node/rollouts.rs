@@ -26,7 +26,7 @@ fn release(namespace: &Namespace, version: &'static str) -> Operator {
                 let crashing = json!({"name": "pooler", "image": IMAGE, "command": ["sh", "-c", "sleep 40; exit 1"]});
                 pod["containers"].as_array_mut().unwrap().push(crashing);
             }
-            cx.apply_child(&db, Child::new(postgres::password(name)).create_only()).await?;
+            cx.apply_child(&db, Child::new(postgres::password(name)).create_only().outlive_parent()).await?;
             cx.apply_child(&db, set).await?;
             Ok(End::complete())
         })

@@ -343,7 +343,7 @@ fn only_a_set_that_is_recreated_with_its_claims_is_disposable() {
 
 #[test]
 fn new_secret_that_is_no_password_gets_a_warning_at_most() {
-    let shop = Shop::with(json!({"secret": "session"}));
+    let shop = Shop::with(json!({"secret": "session", "retention": {"whenDeleted": "Delete"}}));
     shop.edit(json!({"secret": "token"}));
     shop.site.cluster.delete("secrets", "shop/session").unwrap();
     shop.assert_reasons("NewSecret", Some("NewSecret"));

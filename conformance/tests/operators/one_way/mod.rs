@@ -21,6 +21,7 @@ mod options;
 mod others;
 mod own_kind;
 mod pace;
+mod passwords;
 mod pruning;
 mod pruning_faults;
 mod refusals;

@@ -107,11 +107,14 @@ fn condition_of(cluster: &Cluster, name: &str, type_: &str) -> Value {
 }
 
 #[test]
-fn objects_are_taken_over_without_a_write_to_a_child_or_the_loss_of_a_note() {
+fn objects_are_taken_over_without_a_change_of_contents_or_the_loss_of_a_note() {
     for release in [FIRST, SECOND] {
         let recorded = release.objects();
         let cluster = release.load(&recorded);
-        let children = || CHILDREN.map(|plural| cluster.list(plural).unwrap());
+        // The passwords lose their owner.
+        let contents = |it: Value| if it["kind"] == "Secret" { json!([it["metadata"]["uid"], it["data"]]) } else { it };
+        let children =
+            || CHILDREN.map(|plural| Vec::from_iter(cluster.list(plural).unwrap().into_iter().map(contents)));
         let before = children();
         release.run_until_idle(&cluster);
         assert_eq!(children(), before, "{}", release.commit);
@@ -141,6 +144,22 @@ fn assert_condition_is_kept(old: &Value, new: &Value) {
     if old["type"] != "Ready" && old["type"] != "DataIntact" {
         let [old_words, new_words] = [old, new].map(|it| Vec::from_iter(it["message"].as_str().unwrap().split(' ')));
         assert!(old_words.iter().all(|word| new_words.contains(word)), "{old}\nbecame\n{new}");
+    }
+}
+
+#[test]
+fn password_outlives_its_parent_also_if_that_waits_in_the_rollout() {
+    for release in [FIRST, SECOND] {
+        let cluster = release.load(&release.objects());
+        release.run_until_idle(&cluster);
+        for name in ["a", "b", "c"] {
+            cluster.delete("databases", name).unwrap();
+        }
+        release.run_until_idle(&cluster);
+        for name in ["a", "b", "c"] {
+            let exists = ["statefulsets", "secrets"].map(|plural| cluster.get(plural, name).unwrap().is_some());
+            assert_eq!(exists, [false, true], "{} {name}", release.commit);
+        }
     }
 }
 

@@ -125,6 +125,17 @@ impl Child {
     /// Rotate a create-only password with `kubectl patch` or `replace`. If a Secret or ConfigMap is deleted, the controller
     /// waits for it to be restored, unless you add [`recreate`](Self::recreate).
     ///
+    /// # The password of a StatefulSet
+    ///
+    /// The claims of a StatefulSet outlive the parent, unless its retention policy has `whenDeleted: Delete` and the
+    /// parent owns it. A create-only Secret that such a StatefulSet names needs one more option:
+    ///
+    /// - [`outlive_parent`](Self::outlive_parent), if the data needs the same values later.
+    /// - [`recreate`](Self::recreate), if the Secret is disposable. It goes with the parent, and a lost one is generated again.
+    ///
+    /// Without either, the later of the two calls of `apply_child` fails. A Secret that 0.1 has generated causes no
+    /// error, and is treated as if it had `outlive_parent`.
+    ///
     /// See the example on [`Child`].
     pub fn create_only(mut self) -> Self {
         self.options.create_only = true;

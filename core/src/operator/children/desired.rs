@@ -107,6 +107,20 @@ impl Desired {
         Ok((desired, resource))
     }
 
+    /// Treats the child as if it had `Child::outlive_parent`. Call it before the child is rendered.
+    pub(crate) fn outlive_parent(&mut self, parent: &Parent) -> Result<(), String> {
+        self.policy.lifetime = Lifetime::OutlivesParent;
+        let mut body = self.initial().clone();
+        let with_inherited_keys = self.inherited.as_mut().map(|inherited| &mut inherited.object);
+        for object in with_inherited_keys.into_iter().chain([&mut body]) {
+            complete_metadata(&mut object["metadata"], &self.key, parent, self.policy.lifetime)?;
+        }
+        let (bodies, fingerprint) = Bodies::new(body, self.policy, &self.released, parent);
+        self.fingerprint = fingerprint?;
+        self.rendered = Rendered::new(bodies);
+        Ok(())
+    }
+
     /// Makes updates apply the `body` of a repair, until the child is rendered anew. A new object does not get it.
     pub(super) fn use_repaired_body(&mut self, body: Value) {
         self.rendered.repaired = Some(body);
@@ -167,6 +181,18 @@ impl Desired {
     /// True if the stored child may rightly differ from a new one: it is create-only, runs once or has released fields.
     pub fn keeps_values(&self) -> bool {
         self.is_create_only() || self.policy.runs_once || self.policy.releases_fields
+    }
+
+    /// True for a create-only Secret that is not disposable, and that Kubernetes would delete with its parent.
+    pub(crate) fn is_owned_password(&self) -> bool {
+        self.is_create_only() && !self.policy.is_disposable() && self.has_owner() && self.is_secret()
+    }
+
+    /// True for a StatefulSet with claims that stay when its parent is deleted.
+    pub(crate) fn retains_claims(&self) -> bool {
+        let set = WorkloadView(self.initial());
+        let has_claims = set.claim_templates().next().is_some() && self.is_built_in();
+        has_claims && (set.retains_claims() || !self.has_owner())
     }
 
     /// True for a StatefulSet whose claims the reconciler allows the library to delete, by recreating it.

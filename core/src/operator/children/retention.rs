@@ -4,7 +4,13 @@ use super::coverage::is_built_in_group;
 use super::marker::{CREATE_ONLY_HASH, content_hash};
 use crate::object::Resource;
 use crate::operator::json::{items, members, text};
+use alloc::string::String;
+use alloc::vec::Vec;
 use serde_json::Value;
+
+/// The members of a Pod's spec that refer to a Secret.
+const SECRET_HOLDERS: &[&str] =
+    &["secret", "secretRef", "secretKeyRef", "imagePullSecrets", "nodePublishSecretRef", "azureFile"];
 
 /// How careful pruning is with a kind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -62,14 +68,24 @@ pub(crate) fn is_workload(resource: &Resource) -> bool {
 
 /// True if the Pods of `workload` cannot start without the ConfigMap, Secret or ServiceAccount of this name.
 pub(crate) fn requires(workload: &Value, resource: &Resource, name: &str) -> bool {
-    refers(&workload["spec"], holders(resource), &|reference| {
+    refers(&workload["spec"], holders(resource), &mut |reference| {
         reference["optional"] != true && is_named(reference, name)
     })
 }
 
 /// Like [`requires`], and an optional reference counts too.
 pub(crate) fn mentions(workload: &Value, resource: &Resource, name: &str) -> bool {
-    refers(&workload["spec"], holders(resource), &|reference| is_named(reference, name))
+    refers(&workload["spec"], holders(resource), &mut |reference| is_named(reference, name))
+}
+
+/// The names of the Secrets that `workload` [`mentions`].
+pub(crate) fn mentioned_secrets(workload: &Value) -> Vec<String> {
+    let mut found = Vec::new();
+    refers(&workload["spec"], SECRET_HOLDERS, &mut |reference| {
+        found.extend(possible_names(reference).into_iter().filter_map(Value::as_str).map(String::from));
+        false
+    });
+    found
 }
 
 /// True if any string in the spec of a custom resource is `name` or ends in `/name`. Some kinds have their settings
@@ -93,20 +109,24 @@ pub(crate) fn may_name(custom: &Value, name: &str) -> bool {
 fn holders(resource: &Resource) -> &'static [&'static str] {
     match &*resource.plural {
         "configmaps" => &["configMap", "configMapRef", "configMapKeyRef"],
-        "secrets" => &["secret", "secretRef", "secretKeyRef", "imagePullSecrets", "nodePublishSecretRef", "azureFile"],
+        "secrets" => SECRET_HOLDERS,
         _ => &["serviceAccountName"],
     }
 }
 
-fn is_named(reference: &Value, name: &str) -> bool {
-    [reference, &reference["name"], &reference["secretName"]].contains(&&name.into())
+fn possible_names(reference: &Value) -> [&Value; 3] {
+    [reference, &reference["name"], &reference["secretName"]]
 }
 
-fn refers(value: &Value, holders: &[&str], counts: &dyn Fn(&Value) -> bool) -> bool {
+fn is_named(reference: &Value, name: &str) -> bool {
+    possible_names(reference).contains(&&name.into())
+}
+
+fn refers(value: &Value, holders: &[&str], counts: &mut dyn FnMut(&Value) -> bool) -> bool {
     items(value).iter().any(|item| refers(item, holders, counts))
         || members(value).any(|(member, value)| {
-            let has_reference = || counts(value) || items(value).iter().any(counts);
-            (holders.contains(&member.as_str()) && has_reference()) || refers(value, holders, counts)
+            let is_holder = holders.contains(&member.as_str());
+            (is_holder && (counts(value) || items(value).iter().any(&mut *counts))) || refers(value, holders, counts)
         })
 }
 

@@ -49,6 +49,11 @@ impl WorkloadView<'_> {
         self.stated_replicas() == Some(0)
     }
 
+    /// True for a StatefulSet whose deletion leaves claims behind.
+    pub(crate) fn retains_claims(self) -> bool {
+        self.claim_templates().next().is_some() && self.claims_when_deleted() != "Delete"
+    }
+
     /// True if some of its replicas have an earlier template.
     pub(crate) fn has_outdated_replicas(self) -> bool {
         self.updated_replicas() < self.replicas()

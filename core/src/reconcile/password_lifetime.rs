@@ -1,0 +1,109 @@
+//! Keeps a password from being deleted with its parent while the data that it opens stays.
+//!
+//! An *owned password* is a create-only Secret that has neither `Child::outlive_parent` nor `Child::recreate`. If a
+//! StatefulSet with retained claims names one, the Secret loses its owner. The annotation [`OUTLIVES`] keeps it so,
+//! also while the StatefulSet is missing. The reconcile then depends on the Secret's age:
+//!
+//! | The Secret | The reconcile |
+//! |---|---|
+//! | has [`CHECKED`], which it gets when it is first generated | fails in the later of the two calls |
+//! | is from an earlier release, or replaces a lost one | goes on |
+//!
+//! If the later call is the StatefulSet's, it fails before its write, so no data is created. If it is the Secret's, it
+//! fails after its write, because Pods may need the Secret already.
+
+use super::caches::ChildRef;
+use super::failure::Failure;
+use super::machine::Machine;
+use super::volumes::{latest_child, watches_claims};
+use crate::operator::children::{Desired, mentions};
+use crate::operator::view::{WorkloadView, metadata};
+use crate::operator::volumes::{CHECKED, OUTLIVES, SECRET_FIELDS, SET_FIELDS, is_stateful_set};
+use crate::time::Duration;
+use alloc::format;
+use core::mem;
+use serde_json::Value;
+
+/// Begins the call of a stated child. It removes the owner from a password that has to outlive the parent, and fails
+/// for a StatefulSet that must not be written.
+pub(super) fn settle_lifetime(machine: &mut Machine<'_>, id: &ChildRef, desired: &mut Desired) -> Result<(), Failure> {
+    if !desired.is_owned_password() {
+        return require_stated_lifetime(machine, id);
+    }
+    // A leaving parent writes no child, so its password has to be stated as it is stored.
+    if has_note(machine, id, OUTLIVES) || (!machine.is_parent_leaving() && opens_retained_claims(machine, id)?) {
+        desired.outlive_parent(machine.parent).map_err(Failure::Refused)?;
+    }
+    Ok(())
+}
+
+/// Ends the call of an applied child. It fails for a new password that a stated StatefulSet needs.
+pub(super) fn check_applied_password(machine: &mut Machine<'_>, id: &ChildRef) -> Result<(), Failure> {
+    if machine.run.children.is_owned_password(id) { require_stated_lifetime(machine, id) } else { Ok(()) }
+}
+
+/// Adds the annotations to the `body` of a write. `is_new` is true if that generates the Secret for the first time.
+pub(super) fn annotate_lifetime(
+    machine: &Machine<'_>,
+    id: &ChildRef,
+    desired: &Desired,
+    is_new: bool,
+    body: &mut Value,
+) {
+    if !machine.run.children.is_owned_password(id) || !body.is_object() {
+        return;
+    }
+    if is_new && watches_claims(machine) {
+        body["metadata"]["annotations"][CHECKED] = "1".into();
+    }
+    if !desired.has_owner() {
+        body["metadata"]["annotations"][OUTLIVES] = "1".into();
+    }
+}
+
+/// Follows the module's table for each pair that the child `id` is a part of.
+fn require_stated_lifetime(machine: &mut Machine<'_>, id: &ChildRef) -> Result<(), Failure> {
+    if machine.is_parent_leaving() {
+        return Ok(());
+    }
+    for (secret, set) in machine.run.children.passwords_of_claims(id) {
+        if has_note(machine, &secret, CHECKED) {
+            return Err(Failure::Refused(format!(
+                "the claims of StatefulSet {} outlive its parent, and their data may need the create-only Secret {}; \
+                 apply that Secret with Child::outlive_parent, or with Child::recreate if it is disposable",
+                set.key,
+                secret.key.name()
+            )));
+        }
+        // The Secret's call may have come first, and not known of the StatefulSet.
+        let was_known = mem::replace(&mut machine.memory.child(&secret).opens_claims, true);
+        if !was_known && !has_note(machine, &secret, OUTLIVES) && !machine.run.is_plan() {
+            machine.run_after(Duration::ZERO);
+        }
+    }
+    Ok(())
+}
+
+/// True if a StatefulSet with retained claims names `secret`. A stored one counts, because a parent that waits in a
+/// rollout may never state it.
+fn opens_retained_claims(machine: &mut Machine<'_>, secret: &ChildRef) -> Result<bool, Failure> {
+    if machine.memory.child(secret).opens_claims || !machine.run.children.passwords_of_claims(secret).is_empty() {
+        return Ok(true);
+    }
+    let Machine { caches, parent, .. } = *machine;
+    for (_, cache) in caches.kinds().filter(|(_, cache)| is_stateful_set(cache.resource())) {
+        for (key, cached) in cache.children(&parent.reference.uid, &parent.manager)? {
+            let set = cached.masked(SET_FIELDS)?;
+            let names_secret =
+                key.namespace() == secret.key.namespace() && mentions(&set, caches.resource(secret), secret.key.name());
+            if names_secret && WorkloadView(&set).retains_claims() {
+                return Ok(true);
+            }
+        }
+    }
+    Ok(false)
+}
+
+fn has_note(machine: &Machine<'_>, secret: &ChildRef, name: &str) -> bool {
+    latest_child(machine, secret, SECRET_FIELDS).is_some_and(|secret| metadata(&secret).annotation(name).is_some())
+}

@@ -24,6 +24,8 @@ pub struct Policy {
     pub skips_timer_reconciles: bool,
     /// The finalizer that the cleanup belongs to.
     pub finalizer: Option<String>,
+    /// The controller may have a finalizer, although it does not see every parent.
+    pub allows_hidden_parents: bool,
     /// Finalizers of earlier releases.
     pub retired_finalizers: Vec<String>,
     /// When a cleanup gives up, counted from the start of the deletion.

@@ -8,6 +8,7 @@ mod endings;
 mod finalizers;
 mod follow_ups;
 mod foreign;
+mod hidden_parents;
 mod histories;
 mod leaks;
 mod left_tasks;

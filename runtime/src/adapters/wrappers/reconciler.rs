@@ -172,7 +172,8 @@ macro_rules! __reconciler {
                 ///
                 /// # Panics
                 ///
-                /// If the controller has a finalizer already.
+                /// If the controller has a finalizer already. The controller's start panics if it may
+                /// [lose sight of a parent](Self::allow_hidden_parents).
                 ///
                 /// # After a restore of etcd
                 ///
@@ -205,6 +206,20 @@ macro_rules! __reconciler {
                 /// which means that over eight reconciles wait for it. So does the wait of a retry in the backlog.
                 pub fn cleanup_deadline(mut self, deadline: Duration) -> Self {
                     self.policy.cleanup_deadline = Some(deadline);
+                    self
+                }
+
+                /// Allows a [`finalizer`](Self::finalizer) although the controller may lose sight of a parent. Without this, its
+                /// start panics if the parents' informer has a label selector or a `filter`, or if [`Controller::when`] has a
+                /// predicate other than the built-in ones about changes.
+                ///
+                /// A hidden parent keeps the finalizer and gets no cleanup, so its deletion hangs. To let parents opt in and out,
+                /// use [`Controller::only`] instead. This option is for two cases:
+                ///
+                /// - A changed label hands the parent to another installation, which has the same finalizer.
+                /// - The predicate passes every addition, and every update that begins a deletion.
+                pub fn allow_hidden_parents(mut self) -> Self {
+                    self.policy.allows_hidden_parents = true;
                     self
                 }
 

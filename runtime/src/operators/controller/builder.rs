@@ -9,8 +9,7 @@ use crate::base::guard::CatchDropPanic;
 use crate::base::sync::Arc;
 use crate::informers::factory::FactoryCore;
 use crate::informers::handler::HandlerLoop;
-use crate::informers::informer::demand::Demand;
-use crate::informers::informer::{AnyCache, InformerHandle, InformerSpec};
+use crate::informers::informer::{InformerHandle, InformerSpec};
 use crate::informers::workqueue::RateLimiter;
 use crate::operators::reconcile::fleet::Fleet;
 use crate::operators::reconcile::read_source::ReadSource;
@@ -258,17 +257,8 @@ impl<T: Object> ControllerBuilder<T> {
     where
         T: Serialize,
     {
-        // A parent that the controller no longer sees would keep its finalizer.
         let hides_parents = !self.predicates.iter().all(|predicate| predicate.only_filters_updates());
-        let has_filter = matches!(*self.primary.0.status.demand.lock(), Demand::Filtered);
-        let has_selector = self.primary.0.scope().label_selector.is_some();
-        if policy.finalizer.is_some() && (hides_parents || has_filter || has_selector) {
-            tracing::warn!(
-                "controller {}: a parent that leaves its selector, `filter` or `when` keeps the finalizer, and cannot be \
-                 deleted unless another installation takes it over; to let parents opt out, use Controller::only",
-                self.settings.name
-            );
-        }
+        settings::refuse_hidden_parents(&self.settings.name, &policy, &*self.primary.0, hides_parents);
 
         // A predicate such as `generation_changed` would hide that a parent has started or ceased to pass `only`. So a
         // second source on the same informer enqueues the parent then.

@@ -108,9 +108,9 @@ fn parent_that_leaves_the_filter_with_our_finalizer_is_named_in_a_warning() {
             .field_manager("test")
             .reconcile(|_, _| reconcile!(Ok(End::complete())))
             .finalizer("example.com/cleanup", |_, _| reconcile!(Ok(End::complete())))
+            .allow_hidden_parents()
             .without_status()
             .start();
-        assert_eq!(warnings().len(), 1, "one at the start");
         cluster.factory.start();
         cluster.put::<Widget>("a", json!({}));
         until(|| widgets.lister().get(&Key::new("ns", "a")).is_some_and(|it| !it.metadata.finalizers.is_empty()));
@@ -119,8 +119,8 @@ fn parent_that_leaves_the_filter_with_our_finalizer_is_named_in_a_warning() {
             "a",
             json!({"metadata": {"labels": {"skip": "yes"}, "finalizers": ["example.com/cleanup"]}}),
         );
-        until(|| warnings().len() == 2);
-        assert!(warnings()[1].contains("ns/a has left") && warnings()[1].contains("Controller::only"));
+        until(|| warnings().len() == 1);
+        assert!(warnings()[0].contains("ns/a has left") && warnings()[0].contains("Controller::only"));
     });
 }
 

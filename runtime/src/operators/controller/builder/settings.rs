@@ -100,6 +100,27 @@ pub(super) fn refuse_chosen_shard(cache: &dyn AnyCache) {
     );
 }
 
+/// Panics if a parent could leave the controller's sight with its finalizer, unless the user has allowed that.
+pub(super) fn refuse_hidden_parents(name: &str, policy: &Policy, parents: &dyn AnyCache, has_predicate: bool) {
+    if policy.finalizer.is_none() || policy.allows_hidden_parents {
+        return;
+    }
+    let has_filter = matches!(*parents.status().demand.lock(), Demand::Filtered);
+    let causes = [
+        (parents.scope().label_selector.is_some(), "the label selector"),
+        (has_filter, "InformerSpec::filter"),
+        (has_predicate, "Controller::when"),
+    ];
+    for (is_present, cause) in causes {
+        assert!(
+            !is_present,
+            "controller {name}: a parent that {cause} hides keeps the finalizer, gets no cleanup, and cannot be deleted; \
+             choose the parents with Controller::only. If another installation takes such a parent over, or none is ever \
+             hidden, add Reconciler::allow_hidden_parents"
+        );
+    }
+}
+
 impl Settings {
     pub(super) fn new(resource: &Resource) -> Self {
         Settings { name: resource.to_string().into(), ..Settings::default() }

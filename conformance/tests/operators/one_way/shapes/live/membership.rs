@@ -85,20 +85,6 @@ fn leaving_parent_frees_its_slot_of_the_rollout() {
 
 #[test]
 #[ignore = "needs a live cluster"]
-fn selector_beside_a_finalizer_is_warned_about() {
-    log::capture_warnings();
-    let site = Site::live("selected");
-    let done = |_, _| async { Ok(End::complete()) };
-    let selected = || InformerSpec::<Db>::new().labels(&"a=b".parse().unwrap());
-    let operator = site
-        .operator()
-        .controller_with(selected, move |dbs| dbs.named("selected").reconcile(done).finalizer("example.com/a", done));
-    site.settle(&site.run(&operator));
-    assert_eq!(log::lines_with(&["controller selected", "use Controller::only"]).len(), 1);
-}
-
-#[test]
-#[ignore = "needs a live cluster"]
 fn undecodable_spec_shows_only_on_a_member() {
     let site = Site::live("undecodable-members");
     let operator = site.operator().controller(|dbs: Controller<StrictDb>| {

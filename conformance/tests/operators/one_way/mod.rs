@@ -32,6 +32,7 @@ mod retention;
 mod rollbacks;
 mod runtimes;
 mod shapes;
+mod shard_setups;
 mod standbys;
 mod statuses;
 mod stuck_pods;

@@ -206,9 +206,8 @@ macro_rules! controller_methods {
                 /// A sharded controller is declared again at each start of a shard, so:
                 ///
                 /// - Add an index with `try_index(..).or_else(|_| informer.by_index_of(name))`, because a second `index` panics.
-                /// - Add handlers in [`Operator::setup`](crate::Operator::setup), to an informer of the manager's factory. A handler
-                ///   that is added here keeps its shard from stopping, and the manager fails when that shard moves.
-                /// - Select with `labels`. With a `filter`, each start adds an informer that runs until the manager stops.
+                /// - Add handlers in [`Operator::setup`](crate::Operator::setup), to an informer of the manager's factory, and select
+                ///   with `labels`. A handler or a `filter` panics here, because each start would add another.
                 /// - With saved state, or a transform that captures values, each shard has its own informer, which stops with it.
                 ///
                 /// See the example on [`watches_fn`](Self::watches_fn).

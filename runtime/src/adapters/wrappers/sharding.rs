@@ -39,6 +39,11 @@ macro_rules! manager_sharding {
             /// # Errors
             ///
             /// If `sharding` is invalid, or this manager already has a sharded controller of that name.
+            ///
+            /// # Panics
+            ///
+            /// `run` panics if `setup` adds a handler, or an informer with a `filter`, to a factory other than the shard's. Each start
+            /// of a shard would add another. Add them once, before `run`.
             pub fn sharded<T: Send + Sync + 'static>(
                 &mut self,
                 sharding: Sharding,
@@ -95,13 +100,10 @@ macro_rules! manager_sharding {
                 Arc::new(Managed(factory))
             }
 
-            fn declare_shard(&self, config: crate::Config) -> Arc<dyn ManagedFactory> {
+            fn declare_shard(&self, config: crate::Config, options: FactoryOptions) -> Arc<dyn ManagedFactory> {
                 let client = Client::connect(config).expect("an offline configuration has nothing that can be invalid");
-                let mut options = FactoryOptions::default();
-                options.defaults = self.options.defaults.clone();
                 let factory = Factory::with_options(client, options);
                 factory.inner.core.set_run_condition(Arc::new(|| false));
-                // This factory also gets the related informers. One of the parents' kind would conflict with a shard's.
                 (self.setup)(&factory, None);
                 Arc::new(Managed(factory))
             }

@@ -31,6 +31,7 @@ use crate::informers::informer::driver::Drive;
 use crate::informers::informer::manual::{FedSpec, Feeder};
 use crate::informers::informer::namespaces::{NamespaceSet, Namespaces, SetKind, checked_names};
 use crate::informers::informer::rollbacks::SharedRollbacks;
+use crate::informers::informer::shard_setup::ShardSetup;
 use crate::informers::informer::source::Source;
 use crate::informers::informer::{Abandoned, FactoryShared, Health, InformerHandle, InformerSpec};
 use informer_core::__private::registry::Scope;
@@ -129,6 +130,7 @@ impl FactoryCore {
                 rollbacks,
                 attachments: attachments.unwrap_or_default(),
                 lease: options.parent_shared.upgrade().map(|parent| Arc::clone(&parent.lease)).unwrap_or_default(),
+                created_in: ShardSetup::current(),
             }),
             parent_shared: options.parent_shared,
             gate: options.gate,

@@ -4,6 +4,7 @@ use super::defaults::InformerDefaults;
 use super::discovery_cache::SharedDiscovery;
 use super::probe_budget::LockedProbeBudget;
 use super::rollbacks::SharedRollbacks;
+use super::shard_setup::ShardSetup;
 use super::status::Status;
 use super::wakeups::Wakeups;
 use crate::base::clock::{Clock, WallClock};
@@ -51,9 +52,16 @@ pub(crate) struct FactoryShared {
     pub(crate) attachments: Arc<Mutex<Vec<Arc<dyn Any + Send + Sync>>>>,
     /// The Lease of its manager's election, or else the name of its first group of shards.
     pub(crate) lease: Arc<OnceLock<Key>>,
+    /// Set if the factory was created for one start of a shard.
+    pub(crate) created_in: Option<ShardSetup>,
 }
 
 impl FactoryShared {
+    /// True if this thread sets up a shard, and this factory is older than that shard.
+    pub(crate) fn outlasts_current_shard(&self) -> bool {
+        ShardSetup::current().is_some_and(|setup| self.created_in != Some(setup))
+    }
+
     /// True if this factory is declared as a member, or has another URL than `hub`.
     pub(crate) fn is_remote_from(&self, hub: &FactoryShared) -> bool {
         self.is_member || self.server != hub.server

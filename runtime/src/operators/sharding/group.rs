@@ -25,7 +25,8 @@ use crate::base::clock::random_seed;
 use crate::base::guard;
 use crate::base::sync::Arc;
 use crate::client::config::Config;
-use crate::informers::factory::FactoryCore;
+use crate::informers::factory::{FactoryCore, FactoryOptions};
+use crate::informers::informer::shard_setup::ShardSetup;
 use crate::operators::controller::SyncLimits;
 use crate::operators::leader::Elector;
 use informer_core::__private::leader::is_alone;
@@ -242,15 +243,20 @@ impl ShardGroup {
         let namespace = &manager.config().namespace;
         let mut needs = Needs::new(namespace);
         needs.add_shards(self.key());
-        let factory = self.host.declare_shard(Config::for_declarations(namespace));
+        let config = Config::for_declarations(namespace);
+        let options = FactoryOptions { defaults: manager.shared().defaults.clone(), ..FactoryOptions::default() };
+        // It takes the place of the manager's factory, and gets the informers that all shards share.
+        let shared = FactoryCore::new(config.clone(), options.clone());
+        let factory = ShardSetup::run(|| self.host.declare_shard(config, shared.adopt_as_shard(options)));
         factory.core().add_needs(&mut needs);
         factory.request_stop();
+        shared.request_stop();
         needs
     }
 
     /// Starts every shard without a Lease, for a plan. The caller stops them.
     pub(crate) fn start_all(&self) -> Vec<Arc<dyn ManagedFactory>> {
-        self.shards.iter().map(|shard| self.host.start_shard(*shard, Arc::new(|| true))).collect()
+        self.shards.iter().map(|shard| ShardSetup::run(|| self.host.start_shard(*shard, Arc::new(|| true)))).collect()
     }
 
     /// Campaigns for a member Lease unless an election is running, and notes when that has acquired its Lease.

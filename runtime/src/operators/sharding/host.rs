@@ -4,7 +4,7 @@ use super::poller::LeasePoller;
 use crate::base::sync::Arc;
 use crate::client::config::Config;
 use crate::client::transport::send_gate::WriteFence;
-use crate::informers::factory::FactoryCore;
+use crate::informers::factory::{FactoryCore, FactoryOptions};
 use crate::operators::leader::Elector;
 use informer_core::selector::Shard;
 
@@ -27,5 +27,5 @@ pub trait ShardHost: Send + Sync {
     /// Starts a factory with the shard's informer and controller. `is_held` is its run condition and its write fence.
     fn start_shard(&self, shard: Shard, is_held: WriteFence) -> Arc<dyn ManagedFactory>;
     /// Sets up an unsharded informer and its controller on a factory of their own, with a client of `config`. It starts nothing.
-    fn declare_shard(&self, config: Config) -> Arc<dyn ManagedFactory>;
+    fn declare_shard(&self, config: Config, options: FactoryOptions) -> Arc<dyn ManagedFactory>;
 }

@@ -23,6 +23,7 @@ use crate::base::sync::Arc;
 use crate::base::sync::atomic::{AtomicBool, Ordering};
 use crate::informers::factory::FactoryCore;
 use crate::informers::informer::Round;
+use crate::informers::informer::shard_setup::ShardSetup;
 use crate::operators::controller::{Barrier, SyncLimits};
 use crate::operators::leader::Elector;
 use informer_core::__private::leader::{Activity, Holder, Term, TermAction, TermState};
@@ -94,7 +95,8 @@ impl Slot {
         // The caches must catch up to this moment. It precedes the start, so the shard's first list suffices.
         let round = Round::now();
         self.is_fence_open.store(true, Ordering::Release);
-        let factory = self.factory.get_or_insert_with(|| host.start_shard(self.shard, Arc::new(may_run)));
+        let start_shard = || ShardSetup::run(|| host.start_shard(self.shard, Arc::new(may_run)));
+        let factory = self.factory.get_or_insert_with(start_shard);
         let barrier = Barrier::new(factory.core(), round);
         self.open_fence_and_wake();
         barrier

@@ -8,4 +8,5 @@ mod namespace;
 mod pods;
 mod postgres;
 mod restarts;
+mod retention;
 mod rollouts;

@@ -101,7 +101,7 @@ pub mod controller {
         Admission, Caches, Conditions, EarlyRuns, ExpectedEvent, HoldReason, KeyEvent, Rerun,
     };
     pub use crate::controller::backoff::Backoff;
-    pub use crate::controller::concurrency::{Capacity, Concurrency, MANY_RUNS, QueueWait, RunId};
+    pub use crate::controller::concurrency::Concurrency;
     pub use crate::controller::dependencies::{Dependencies, Query, index_values};
     pub use crate::controller::dispatch::{FOLLOW_UP_SOURCE, follow_up_after, next_timer, pending_follow_ups};
     pub use crate::controller::dispatch::{cancel_delay, enqueue_after, forget_key, retain_queued, skip_delays_until};

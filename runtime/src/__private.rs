@@ -8,7 +8,6 @@ pub use crate::base::observe::trace::{CacheLookup, Reconciled, StatedChild};
 pub use crate::base::sync::stack::{stack_size, stack_size_for_many};
 pub use crate::client::api::execution::{CANCEL_POLL, Cancellation};
 pub use crate::client::api::plan_hook::PlanSwitch;
-pub use crate::client::api::server_wait::ServerWait;
 pub use crate::client::api::tracked_write::{WriteCallback, WriteOutcome, WriteTarget};
 #[cfg(feature = "async")]
 pub use crate::client::transport::plain_writes::join_slices;

@@ -6,6 +6,7 @@
 mod decode_threads;
 mod every_replica;
 mod hub;
+mod hung_calls;
 mod needs;
 mod node;
 mod numbers;

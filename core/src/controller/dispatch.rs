@@ -80,15 +80,11 @@ pub struct Run {
     attempt: u32,
     ticket: Ticket,
     tracker_id: u64,
-    /// How many runs the controller had started, this one included.
-    pub(super) serial: u64,
     /// The priority with which the key has waited.
     pub(super) priority: Priority,
-    /// The key has waited with the backlog because of its last failure.
-    pub(super) was_demoted: bool,
     deadline: Option<Time>,
     trigger: Origin,
-    pub(super) queued_at: Time,
+    queued_at: Time,
     started: Time,
     min_retry_delay: Duration,
 }
@@ -98,6 +94,12 @@ impl Run {
     #[doc(hidden)]
     pub fn source(&self) -> u16 {
         self.trigger.number()
+    }
+
+    /// When the key became ready.
+    #[doc(hidden)]
+    pub fn queued_at(&self) -> Time {
+        self.queued_at
     }
 
     /// When the run was handed out.
@@ -290,7 +292,6 @@ impl Controller {
         self.follow_ups.cancel_delay_of(&key);
         let queued_at = self.queue.queued_at(&ticket);
         let priority = self.queue.priority(&ticket);
-        let was_demoted = self.queue.was_demoted(&ticket);
         self.queue.end_demotion(&key);
         let attempt = self.queue.retries(&key).saturating_add(1);
         self.counts.reconciles += 1;
@@ -301,9 +302,7 @@ impl Controller {
             attempt,
             ticket,
             tracker_id,
-            serial: self.counts.reconciles,
             priority,
-            was_demoted,
             deadline,
             trigger,
             queued_at,
@@ -319,7 +318,7 @@ impl Controller {
     }
 
     /// Makes the next run of this key wait with the backlog, unless an event of normal priority follows this call.
-    /// It is for a run that has failed after a long wait for the server.
+    /// It is for a run that has timed out or failed slowly.
     pub(super) fn demote(&mut self, run: &Run) {
         self.queue.demote(&run.ticket);
     }

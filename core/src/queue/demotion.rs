@@ -20,11 +20,6 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
         }
     }
 
-    /// True if the key of a new ticket began its wait with low priority because of [`demote`](Self::demote).
-    pub(crate) fn was_demoted(&self, ticket: &Ticket) -> bool {
-        matches!(self.entries[ticket.slot as usize].rank, Rank::Demoted | Rank::Promoted)
-    }
-
     /// The priority with which the end of a delay would queue the key.
     pub(crate) fn returning_priority(&self, key: &K) -> Priority {
         self.find(key).map_or(Priority::Normal, |slot| self.entries[slot as usize].rank.returning())

@@ -346,7 +346,7 @@ impl<K> WorkQueue<K> {
             Stage::ReadyLow(position) if raises_priority => {
                 self.ready.promote(position);
                 entry.stage = Stage::Ready;
-                entry.rank = entry.rank.promoted();
+                entry.rank = entry.rank.after_add(Priority::Normal);
                 entry.origin = origin;
             }
             // The key is queued already, and keeps its position.

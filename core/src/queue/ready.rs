@@ -20,14 +20,12 @@ pub(super) enum Rank {
     Low,
     /// Like `Low`, but the end of a delay or of the key's processing does not raise it. Only an add does.
     Demoted,
-    /// Like `Normal`, for a key that was ready and `Demoted` when an add raised it.
-    Promoted,
 }
 
 impl Rank {
     pub(super) fn priority(self) -> Priority {
         match self {
-            Rank::Normal | Rank::Promoted => Priority::Normal,
+            Rank::Normal => Priority::Normal,
             Rank::Low | Rank::Demoted => Priority::Low,
         }
     }
@@ -35,21 +33,16 @@ impl Rank {
     /// The priority with which the key returns to the queue if it is not added.
     pub(super) fn returning(self) -> Priority {
         match self {
-            Rank::Normal | Rank::Low | Rank::Promoted => Priority::Normal,
+            Rank::Normal | Rank::Low => Priority::Normal,
             Rank::Demoted => Priority::Low,
         }
-    }
-
-    /// The rank of a ready key of low priority, after an add with normal priority.
-    pub(super) fn promoted(self) -> Rank {
-        if self == Rank::Demoted { Rank::Promoted } else { Rank::Normal }
     }
 
     /// The rank of a key that is not ready, after an add with `priority`.
     pub(super) fn after_add(self, priority: Priority) -> Rank {
         match (priority, self) {
             (Priority::Normal, _) => Rank::Normal,
-            (Priority::Low, Rank::Normal | Rank::Low | Rank::Promoted) => Rank::Low,
+            (Priority::Low, Rank::Normal | Rank::Low) => Rank::Low,
             (Priority::Low, Rank::Demoted) => Rank::Demoted,
         }
     }

@@ -341,7 +341,7 @@ fn order_is_independent_of_seed() {
 }
 
 #[test]
-fn promoted_key_keeps_the_start_and_the_cause_of_its_wait_for_one_run() {
+fn promoted_key_keeps_the_start_of_its_wait_and_returns_with_normal_priority() {
     let mut queue = queue();
     queue.add(ms(0), "a");
     let (_, ticket) = queue.get(ms(0)).unwrap();
@@ -352,12 +352,10 @@ fn promoted_key_keeps_the_start_and_the_cause_of_its_wait_for_one_run() {
 
     queue.add(ms(70_000), "a");
     let (_, ticket) = queue.get_at_least(ms(70_000), Priority::Normal).unwrap();
-    assert!(queue.was_demoted(&ticket));
     assert_eq!(queue.queued_at(&ticket), ms(1_000));
 
     queue.add_after(ms(70_000), "a", secs(1));
     queue.done(ms(70_000), ticket);
     let (_, ticket) = queue.get_at_least(ms(71_000), Priority::Normal).unwrap();
-    assert!(!queue.was_demoted(&ticket));
     queue.done(ms(71_000), ticket);
 }

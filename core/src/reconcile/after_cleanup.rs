@@ -20,11 +20,13 @@ pub(super) fn after_cleanup(
     let deleted_at = metadata(&parent.to_json()?).deleted().seconds();
     let deleted_for = deleted_at.map(|at| machine.clocks.unix.saturating_sub(Duration::from_secs(at)));
 
-    // Some waits in the queue do not count towards the deadline.
+    // Waits for a worker do not count towards the deadline.
     let time = machine.memory.cleanup_time();
     let tried_for = time.mark_active(machine.clocks.now);
+    // The first wait can have begun before the deletion, and that part must not be taken from the attempts.
+    let without_waits = |elapsed: Duration| elapsed.saturating_sub(time.extension()).max(tried_for.min(elapsed));
     // A deselected parent has no deletion time, so its deadline counts from the first attempt.
-    let deleted_for = deleted_for.map_or(tried_for, |elapsed| elapsed.saturating_sub(time.extension()));
+    let deleted_for = deleted_for.map_or(tried_for, without_waits);
     let deadline = machine.rules.policy.cleanup_deadline;
     Ok(conclusion.after_cleanup(deadline, deleted_for, tried_for))
 }

@@ -123,8 +123,8 @@ impl<'a> Begin<'a> {
 
         machine.memory.created.observe(machine.parent);
         if self.may_need_cleanup(machine) && !machine.run.is_plan() {
-            if let Some(wait) = machine.run.queue_wait {
-                machine.memory.cleanup_time().left_queue(wait);
+            if let Some(since) = machine.run.waiting_since {
+                machine.memory.cleanup_time().left_queue(machine.clocks.now, since);
             }
             return machine.send(Request::ReadParent, State::FindingFinalizers);
         }

@@ -14,11 +14,11 @@ use super::tracked_reads::TrackedReads;
 use super::turn::Turn;
 use super::unsaved_report::SaveHistory;
 use crate::controller::End;
-use crate::controller::concurrency::QueueWait;
 use crate::object::{DynamicObject, Key, KeyRef, Obj, Resource};
 use crate::operator::Readiness;
 use crate::operator::children::Refusal;
 use crate::operator::status::StatusReport;
+use crate::time::Time;
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
@@ -33,8 +33,8 @@ pub struct Reconcile {
     is_plan: bool,
     /// [`Caches::install_changes`] at the start.
     install_changes: u64,
-    /// Set if the wait for a worker can extend the deadline of a cleanup.
-    pub queue_wait: Option<QueueWait>,
+    /// Since when the parent had waited for a worker. Set if that can extend the deadline of a cleanup.
+    pub waiting_since: Option<Time>,
 
     pub(super) calls: Calls,
     pub(super) children: Children,

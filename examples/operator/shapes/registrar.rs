@@ -33,7 +33,6 @@ pub(crate) fn operator(Flags { records, uninstall }: Flags) -> Operator {
         let for_cleanup = Arc::clone(&provider);
         services
             .only(move |service| !uninstall && service.metadata().annotation(ANNOTATION).is_some())
-            .workers(16) // limits the calls to a provider that hangs
             .supports_plan()
             .reconcile(move |service, cx| register(service, cx, Arc::clone(&for_reconcile)))
             .finalizer("example.com/registrar", move |service, _| unregister(service, Arc::clone(&for_cleanup)))

@@ -4,7 +4,6 @@ use crate::base::error::Error;
 use crate::client::api::report::{RequestHook, RequestReport, Written};
 use crate::client::api::request::ApiRequest;
 use crate::client::api::scope::RequestScope;
-use crate::client::api::server_wait::ServerWait;
 use crate::client::api::settings::ClientSettings;
 use crate::client::api::tracked_write::{TargetPath, TrackedWrite};
 use crate::client::config::Endpoint;
@@ -134,10 +133,9 @@ impl PreparedRequest {
         if let Some(tracked) = &mut tracked {
             tracked.sending(&gate);
         }
-        let _waits = scopes.iter().filter_map(|scope| scope.track_wait(&settings.server)).collect();
         scopes.retain(|scope| !scope.is_member(&settings.server));
         let (hooks, scopes) = if client.is_same_server { (settings.hooks.clone(), scopes) } else { Default::default() };
-        ExternalRequest { request, method, gate, tracked, _waits, hooks, scopes, started: Instant::now() }
+        ExternalRequest { request, method, gate, tracked, hooks, scopes, started: Instant::now() }
     }
 }
 
@@ -147,7 +145,6 @@ pub struct ExternalRequest {
     method: &'static str,
     gate: Arc<SendGate>,
     tracked: Option<TrackedWrite>,
-    _waits: Vec<ServerWait>,
     hooks: Vec<RequestHook>,
     scopes: Vec<Arc<dyn RequestScope>>,
     started: Instant,

@@ -1,8 +1,8 @@
-//! A `Reconciler` on its defaults does not overload its server. These tests run on tokio's paused clock.
+//! A `Reconciler` on its defaults does not overload its server or an outside system. These tests run on tokio's paused clock.
 
 mod cluster;
 
-use crate::shared::support::{Log, warnings_with};
+use crate::shared::support::warnings_with;
 use cluster::{Cluster, OWN_SERVER, PARENTS};
 use informer_tokio::prelude::*;
 use std::future::pending;
@@ -10,6 +10,13 @@ use std::sync::Arc;
 
 async fn pass(seconds: f64) {
     tokio::time::sleep(Duration::from_secs_f64(seconds)).await;
+}
+
+/// The parents of all but the first `count` reconciles. Sorted, because workers that start together have no order.
+fn started_after(cluster: &Cluster, count: usize) -> Vec<usize> {
+    let mut parents = cluster.state().starts[count..].to_vec();
+    parents.sort_unstable();
+    parents
 }
 
 /// Starts an operator for whose first 100 parents the webhook hangs.
@@ -65,8 +72,7 @@ async fn live_edit_starts_at_once_behind_an_initial_list_and_slow_retries() {
         pass(13.7).await;
         let before = cluster.runs_of(parent);
         cluster.edit(parent);
-        // Eight reconciles may have just begun.
-        pass(0.51).await;
+        pass(0.01).await;
         assert_eq!(cluster.runs_of(parent), before + 1, "parent {parent}");
     }
     assert_eq!(cluster.current(), 200);
@@ -86,12 +92,12 @@ async fn live_edits_keep_four_places_if_the_backlog_sends_its_requests_late() {
     });
     pass(4.0).await;
     let from_backlog = cluster.state().starts.len();
-    assert!(from_backlog > 16);
+    assert_eq!(from_backlog, 12);
     for parent in 200..PARENTS {
         cluster.edit(parent);
     }
     pass(2.0).await;
-    assert_eq!(cluster.state().starts[from_backlog..], [200, 201, 202, 203]);
+    assert_eq!(started_after(&cluster, from_backlog), [200, 201, 202, 203]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -120,24 +126,6 @@ async fn changed_input_during_a_slow_failure_stays_a_live_change() {
     running.enqueue(Key::new("web", "000"));
     pass(11.0).await;
     assert_eq!([cluster.runs_of(0), cluster.runs_of(1)], [2, 1]);
-}
-
-#[tokio::test(start_paused = true)]
-async fn user_code_is_not_slowed_by_15_reconciles_that_wait_for_the_server() {
-    let cluster = Cluster::new();
-    cluster.start(cluster.controller(), async |cluster, parent| {
-        if cluster.runs_of(parent) > 1 {
-            let request = (parent < 15).then(|| cluster.request(OWN_SERVER));
-            pass(if request.is_some() { 60.0 } else { 0.45 }).await;
-        }
-        Ok(End::complete())
-    });
-    pass(1.0).await;
-    for parent in 0..115 {
-        cluster.edit(parent);
-    }
-    pass(7.0).await;
-    assert_eq!(cluster.runs_of(114), 2);
 }
 
 #[tokio::test(start_paused = true)]
@@ -189,29 +177,18 @@ async fn fast_retry_and_timer_after_a_slow_failure_go_ahead_of_the_backlog() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn only_the_waits_for_its_own_server_send_a_failure_to_the_backlog() {
+async fn slow_failure_at_an_outside_system_goes_to_the_backlog_and_a_fast_one_does_not() {
     let cluster = Cluster::new();
     cluster.start(cluster.controller(), async |cluster, parent| {
-        let request = || cluster.slow_request(Duration::from_millis(300));
         match (parent, cluster.runs_of(parent)) {
-            (0, 1) => {
-                request().await;
-                pass(2.0).await;
-            }
-            (1, 1) => _ = tokio::join!(request(), request()),
-            (2, 1) => {
-                request().await;
-                request().await;
-            }
-            _ => {
-                pass(1.0).await;
-                return Ok(End::complete());
-            }
+            (0, 1) => pass(0.4).await,
+            (1, 1) => pass(0.6).await,
+            _ => pending().await,
         }
         Err("once".into())
     });
     pass(4.0).await;
-    assert_eq!([0, 1, 2].map(|parent| cluster.runs_of(parent)), [2, 2, 1]);
+    assert_eq!([cluster.runs_of(0), cluster.runs_of(1)], [2, 1]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -229,69 +206,28 @@ async fn backlog_keeps_every_eighth_turn_behind_live_changes() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn wait_for_another_cluster_does_not_count_and_warns_once() {
-    let warnings = || warnings_with("controller far: over 64 reconciles").len();
+async fn outside_system_that_hangs_gets_12_calls_from_the_backlog_and_16_in_all() {
     let cluster = Cluster::new();
-    cluster.start(cluster.controller().named("far"), async |cluster, _| {
-        let _request = cluster.request("http://member.invalid");
-        pending().await
-    });
-    pass(3.9).await;
-    assert_eq!(cluster.state().starts.len(), 64);
-    assert_eq!(warnings(), 0);
-    pass(16.0).await;
-    assert_eq!(cluster.state().starts.len(), PARENTS);
-    assert_eq!(warnings(), 1);
-}
-
-#[tokio::test(start_paused = true)]
-async fn cancelled_request_wakes_a_worker_while_its_reconcile_goes_on() {
-    let cluster = Cluster::new();
-    cluster.start(cluster.controller(), async |cluster, _| {
-        let request = cluster.request(OWN_SERVER);
-        pass(10.0).await;
-        drop(request);
-        pending().await
-    });
-    pass(9.9).await;
+    cluster.start(cluster.controller(), async |_, _| pending().await);
+    pass(100.0).await;
     assert_eq!(cluster.state().starts.len(), 12);
-    pass(0.2).await;
-    assert_eq!(cluster.state().starts.len(), 20);
+    for parent in 200..PARENTS {
+        cluster.edit(parent);
+    }
+    pass(100.0).await;
+    assert_eq!(started_after(&cluster, 12), [200, 201, 202, 203]);
 }
 
 #[tokio::test(start_paused = true)]
-async fn request_that_outlives_its_reconcile_does_not_count() {
+async fn retries_after_a_timeout_leave_room_for_an_edit() {
     let cluster = Cluster::new();
-    cluster.start(cluster.controller(), async |cluster, _| {
-        let request = cluster.request(OWN_SERVER);
-        tokio::spawn(async move {
-            pass(15.0).await;
-            drop(request);
-        });
-        pass(1.0).await;
-        Ok(End::complete())
-    });
-    pass(26.0).await;
-    assert_eq!(cluster.state().starts.len(), PARENTS);
-}
-
-#[tokio::test(start_paused = true)]
-async fn log_explains_a_queue_behind_a_slow_server() {
-    // Installs the global subscriber. Beside a single one, `tracing` may cache that another thread wants no such line.
-    warnings_with("");
-    let log = Log::default();
-    let writer = log.clone();
-    let _subscriber =
-        tracing::subscriber::set_default(tracing_subscriber::fmt().with_writer(move || writer.clone()).finish());
-    let cluster = Cluster::new();
-    cluster.start(cluster.controller(), Cluster::deploy);
-    pass(200.0).await;
-    let lines = log.lines();
-    assert_eq!(
-        lines.iter().filter(|line| line.contains("keys are queued behind 12 reconciles")).count(),
-        1,
-        "{lines:?}"
-    );
+    let controller = cluster.controller().reconcile_deadline(Duration::from_millis(400));
+    cluster.start(controller, async |_, parent| if parent < 100 { pending().await } else { Ok(End::complete()) });
+    pass(10.1).await;
+    assert!(cluster.runs_of(99) >= 2);
+    cluster.edit(200);
+    pass(0.001).await;
+    assert_eq!(cluster.runs_of(200), 2);
 }
 
 #[tokio::test(start_paused = true)]
@@ -316,20 +252,14 @@ async fn held_keys_are_counted_in_the_log_and_all_are_observed() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn late_writes_that_overload_the_webhook_cause_one_warning() {
-    for (name, outside_call, is_overloaded) in [("late-writer", 2.0, true), ("prompt-writer", 0.0, false)] {
-        let warnings = || warnings_with(&format!("controller {name}: "));
-        assert!(warnings().is_empty());
-        let cluster = Cluster::new();
-        cluster.state().extra_service_time = Duration::from_millis(200);
-        cluster.start(cluster.controller().named(name), move |cluster, parent| async move {
-            pass(outside_call).await;
-            cluster.deploy(parent).await
-        });
-        cluster.run_beside_bystander(120).await;
-
-        assert_eq!(cluster.state().bystander_refusals > 0, is_overloaded);
-        let is_about_waits = |line: &&String| line.contains("waited over a second") && line.contains("workers()");
-        assert_eq!(warnings().iter().filter(is_about_waits).count(), usize::from(is_overloaded));
-    }
+async fn bystander_is_admitted_beside_reconciles_that_write_after_an_outside_call() {
+    let cluster = Cluster::new();
+    cluster.state().extra_service_time = Duration::from_millis(200);
+    cluster.start(cluster.controller(), async |cluster, parent| {
+        pass(2.0).await;
+        cluster.deploy(parent).await
+    });
+    cluster.run_beside_bystander(120).await;
+    assert_eq!(cluster.state().bystander_refusals, 0);
+    assert!(cluster.current() > 200);
 }

@@ -371,16 +371,13 @@ macro_rules! controller_methods {
                 /// Sets how many reconciles can run at once, each for a different key. `usize::MAX` means no limit, and zero
                 /// counts as 1 and logs a warning. The default of [`start`](Self::start) is 4.
                 ///
-                /// The default of [`reconcile`](Self::reconcile) is 8, not counting up to 504 that have taken over half a second.
-                /// But no reconcile starts while 16 wait for their own API server, and none from the backlog while 12 of the
-                /// backlog do. A reconcile waits from a request to its final response, including the delay of a `Retry-After`.
-                /// One that has just started is expected to send a request, so it counts toward the 16 for 50 ms, and toward
-                /// the 12 for half a second. If more than 12 of the backlog come to wait, they count as 12.
+                /// The default of [`reconcile`](Self::reconcile) is 16, of which the backlog takes at most 12. On threads,
+                /// the liveness probe fails once reconciles that are 30 s past their deadline have all 16, or those 12.
                 ///
                 /// The retries of a rollout's canary stay out of the backlog until the canary has completed the new revision.
                 /// Otherwise another parent could get that revision first.
                 ///
-                /// Setting `workers` turns these limits off, so a high value can overload the server. See
+                /// With `workers`, the backlog can take every worker, and a high value can overload the server. See
                 /// [Controllers](crate::manual::controllers).
                 ///
                 /// Workers beyond the first four start on demand and end when they are idle, so a high limit costs nothing at rest.
@@ -388,12 +385,9 @@ macro_rules! controller_methods {
                 /// # Choosing a value
                 ///
                 /// The backlog has the keys of the initial list and of resyncs, and the retries of reconciles that
-                /// failed after they had waited over half a second for their own API server. It gets every eighth turn.
+                /// timed out, or failed after over half a second. It gets every eighth turn.
                 /// A parent leaves the backlog when someone edits it, or edits an object that it reads. After a
                 /// failover, an edit waits behind the parents that changed while the new leader was a standby.
-                ///
-                /// Without `workers`, the log warns once an hour if over 64 reconciles run, or if over 24 have each
-                /// waited a second for the API server.
                 ///
                 /// If a webhook cannot handle 16 requests within its timeout, set half of what it handles in that time.
                 /// If the API server gives the operator's priority level 16 requests at once or fewer, set less than

@@ -202,8 +202,7 @@ macro_rules! __reconciler {
                 /// or waits. That is logged, and recorded in the warning Event `CleanupAbandoned`. By default it never gives up.
                 ///
                 /// After a restart, it first tries for a minute, or for `deadline` if that is shorter. A paused cleanup does not
-                /// give up. Unless `workers` is set, waits for a worker extend the deadline if the API server is slow,
-                /// which means that over eight reconciles wait for it. So does the wait of a retry in the backlog.
+                /// give up. The time in which the parent waits for a worker does not count.
                 pub fn cleanup_deadline(mut self, deadline: Duration) -> Self {
                     self.policy.cleanup_deadline = Some(deadline);
                     self

@@ -167,8 +167,8 @@ macro_rules! __manager_tasks {
             /// - The check `runtime` fails: the async runtime has not run a new task for 15 s, usually because a
             ///   reconciler blocks its only thread.
             /// - A controller has stopped because one of its informers was stopped.
-            /// - A `Reconciler` without a `workers` setting has started all of its 512 workers, and each is 30 s past
-            ///   its deadline.
+            /// - On threads, reconciles that are 30 s past their deadline have all 16 workers of a `Reconciler` without a
+            ///   `workers` setting, or all 12 of its backlog.
             /// - The API server rejects credentials that the process reads only at its start.
             #[doc(alias = "AddHealthzCheck")]
             pub fn add_liveness_check(

@@ -85,16 +85,6 @@ pub(super) fn debug(observed: &Observed<'_>) {
     catching_panic(|| tracing::debug!("{observed}"));
 }
 
-/// Explains why a controller starts no further reconciles. That is not a failure.
-pub(crate) fn slow_server(controller: &str, queued: usize, waiting: usize) {
-    catching_panic(|| {
-        tracing::info!(
-            "controller of {controller}: {queued} keys are queued behind {waiting} reconciles that wait for the API server; \
-             look for a slow admission webhook or a full priority level"
-        );
-    });
-}
-
 /// An attempt of a work queue's worker that has ended in an error or a panic.
 pub(crate) struct FailedAttempt<'a> {
     pub(crate) key: &'a dyn std::fmt::Debug,

@@ -15,7 +15,6 @@ use super::refused::is_about_secrets;
 use super::report::{RequestReport, Written};
 use super::request::ApiRequest;
 use super::scope::RequestScope;
-use super::server_wait::ServerWait;
 use super::settings::ClientSettings;
 use super::tracked_write::TrackedWrite;
 use crate::base::clock::{random_seed, system_wall_clock};
@@ -60,8 +59,6 @@ pub struct Execution<R> {
     /// An earlier attempt got a 5xx, and so may have been applied.
     maybe_applied: bool,
     tracked: Option<AssertUnwindSafe<TrackedWrite>>,
-    /// Kept through the delay before a retry, or a server that sheds load would get more reconciles for it.
-    waits: Vec<ServerWait>,
     scopes: AssertUnwindSafe<Vec<Arc<dyn RequestScope>>>,
     /// The plan of the reconcile that made the call.
     plan: AssertUnwindSafe<Option<Arc<dyn PlanHook>>>,
@@ -191,7 +188,6 @@ impl<R> Execution<R> {
             attempt: None,
             maybe_applied: false,
             tracked,
-            waits: Vec::new(),
             scopes: AssertUnwindSafe(scopes),
             plan: AssertUnwindSafe(plan),
             planned: AssertUnwindSafe(None),
@@ -214,7 +210,6 @@ impl<R> Execution<R> {
             };
             if !delay.is_zero() {
                 self.has_token = true;
-                self.waits.clear();
                 return Ok(self.sleep(delay));
             }
         }
@@ -225,9 +220,6 @@ impl<R> Execution<R> {
         gate.check().map_err(|fault| self.not_sent(fault))?;
         if let Some(tracked) = &mut self.tracked {
             tracked.sending(&gate);
-        }
-        if self.waits.is_empty() {
-            self.waits.extend(self.scopes.iter().filter_map(|scope| scope.track_wait(&self.settings.server)));
         }
         self.attempt = Some(InFlight { started: now, gate: Arc::clone(&gate) });
         let cancellation = AssertUnwindSafe(self.cancellation.clone());

@@ -30,7 +30,6 @@ pub(crate) mod request;
 mod response;
 mod scale;
 pub(crate) mod scope;
-pub(crate) mod server_wait;
 pub(crate) mod settings;
 pub(crate) mod tracked_write;
 mod update;

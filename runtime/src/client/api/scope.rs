@@ -2,7 +2,6 @@
 
 use super::plan_hook::PlanHook;
 use super::report::{RequestReport, Written};
-use super::server_wait::ServerWait;
 use super::tracked_write::WriteCallback;
 use crate::client::transport::send_gate::{SendGate, WriteFence};
 use informer_core::{KeyRef, Resource};
@@ -22,10 +21,6 @@ pub trait RequestScope: Send + Sync {
     fn report_request(&self, _written: &Written, _body: &[u8]) {}
     /// Called when a write starts. The callback receives its outcome, even if the call is cancelled.
     fn track_write(&self) -> Option<WriteCallback> {
-        None
-    }
-    /// Called when a call begins to wait for the server at this URL.
-    fn track_wait(&self, _server: &str) -> Option<ServerWait> {
         None
     }
     /// True if the scope can [end](Self::has_ended), so that calls have to check for that while they wait.

@@ -16,7 +16,6 @@ use crate::client::api::{RequestScope, with_scope};
 use crate::informers::informer::{AnyCache, InformerHandle};
 use crate::operators::reconcile::run::RunState;
 use crate::operators::reconcile::run_blocking;
-use informer_core::__private::controller::RunId;
 use informer_core::controller::{Outcome, ReconcileError, Run, Verdict};
 use informer_core::{Key, Object};
 use std::time::Duration;
@@ -128,7 +127,6 @@ impl ControllerCore {
         let scope = Arc::new(ReconcileScope {
             shared: Arc::clone(&self.shared),
             controller: self.this.clone(),
-            id: RunId::of(run),
             term: self.shared.term.load(Ordering::SeqCst),
             began_on_standby: self.shared.is_standby(),
             has_skipped_write: AtomicBool::new(false),
@@ -142,8 +140,8 @@ impl ControllerCore {
             self.wait_for_queued_parents(fleet);
         }
         if state.as_ref().is_some_and(|state| state.rules.policy.cleanup_deadline.is_some()) {
-            let wait = self.queue_wait(run);
-            scope.run.machine.lock().queue_wait = wait;
+            let since = self.state.lock().waiting_since(run);
+            scope.run.machine.lock().waiting_since = Some(since);
         }
         let context = Context {
             attempt: run.attempt(),

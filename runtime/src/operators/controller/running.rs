@@ -4,7 +4,7 @@
 //! only afterwards wake workers and call the observer, which is user code.
 //!
 //! An event enqueues a key in one of three ways. `Echoes` may delay or drop an update of the key's own object. Apart
-//! from that, they differ only if the key is running. If that run fails after a long wait for the server, its key may
+//! from that, they differ only if the key is running. If that run times out or fails slowly, its key may
 //! move to the *backlog*, the keys of low priority.
 //!
 //! | Method | The event | It is enqueued | It keeps the key out of the backlog |
@@ -65,6 +65,8 @@ pub struct ControllerCore {
     // Its settings.
     pub(super) workers: usize,
     pub(super) deadline: Option<Duration>,
+    /// Its adapter cancels a reconcile at the deadline.
+    pub(super) cuts_short: bool,
     /// As in kube-runtime, a run cancels the key's earlier delay, the backoff does not apply to a
     /// `Verdict::RetryAfter`, and `owns` follows every owner.
     pub(super) is_for_kube: bool,
@@ -346,7 +348,6 @@ impl ControllerCore {
         let controller = &*self.name;
         match report {
             Report::MemberBehind(cache) => self.report_behind(&**cache),
-            Report::ManyRuns => self.warn_of_many_runs(),
             Report::Undecodable(object) => self.observe(&Observed::ReconcileSkipped { controller, object }),
             Report::Unwatched { source, key } => {
                 self.observe(&Observed::NamespaceNotWatched { controller, source, namespace: key.namespace() });

@@ -5,7 +5,6 @@
 //!
 //! | What | So that |
 //! |---|---|
-//! | Waits for the controller's own API server | Fewer reconciles start while it is slow |
 //! | `Retry-After` | The next attempt waits that long |
 //! | Requests that get 401 or 403 | The manager knows which missing permissions a parent needs |
 //! | Writes to the parent, which is the reconciled object | Later calls know its version, and its echo is recognised |
@@ -19,12 +18,11 @@ use crate::base::error::Error;
 use crate::base::sync::atomic::{AtomicBool, Ordering};
 use crate::base::sync::{Arc, Mutex, OnceLock, Weak};
 use crate::client::api::plan_hook::PlanHook;
-use crate::client::api::server_wait::ServerWait;
 use crate::client::api::{RequestReport, RequestScope, WriteCallback, WriteOutcome, WriteTarget, Written};
 use crate::informers::informer::Status;
 use crate::operators::reconcile::run::RunState;
 use crate::operators::reconcile::state::OperatorState;
-use informer_core::__private::controller::{HoldReason, ParentWrite, RunId, message_mut};
+use informer_core::__private::controller::{HoldReason, ParentWrite, message_mut};
 use informer_core::controller::Verdict;
 use informer_core::{Key, KeyRef, Resource};
 use std::any::Any;
@@ -37,7 +35,6 @@ pub(super) const CANCELLED: &str = "cancelled by an abort or the loss of leaders
 pub(super) struct ReconcileScope {
     pub(super) shared: Arc<ControllerShared>,
     pub(super) controller: Weak<ControllerCore>,
-    pub(super) id: RunId,
     /// The value of [`ControllerShared::term`] when the reconcile began. That changes when the Lease is lost.
     pub(super) term: u64,
     /// The reconcile began on a standby, under `on_every_replica`.
@@ -241,10 +238,6 @@ impl RequestScope for ReconcileScope {
 
     fn plan(&self) -> Option<Arc<dyn PlanHook>> {
         Some(Arc::new(self.run.plan.clone()?))
-    }
-
-    fn track_wait(&self, server: &str) -> Option<ServerWait> {
-        self.controller.upgrade()?.track_wait(self.id, server)
     }
 
     /// Under `read_own_writes`, holds the key from the start of a write. The callback receives its outcome.

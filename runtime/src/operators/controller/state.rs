@@ -27,8 +27,8 @@ use crate::informers::informer::namespaces::NamespaceGuard;
 use crate::informers::workqueue::stats::Durations;
 use crate::operators::reconcile::state::OperatorState;
 use informer_core::__private::controller::{
-    Admission, Capacity, Concurrency, Conditions, EarlyRuns, Echoes, HoldReason, KeyEvent, StatusLoop, forget_key,
-    next_timer, pending_follow_ups, retain_queued,
+    Admission, Concurrency, Conditions, EarlyRuns, Echoes, HoldReason, KeyEvent, StatusLoop, forget_key, next_timer,
+    pending_follow_ups, retain_queued,
 };
 use informer_core::Key;
 use informer_core::controller::{Controller, Finished, Run, Verdict};
@@ -68,6 +68,8 @@ pub(super) struct ControllerState {
     pub(super) worked: Durations,
     /// All sources have synced.
     pub(super) started: bool,
+    /// When a worker first saw that this replica leads. `None` on a standby.
+    leading_since: Option<Time>,
     /// The workers that were added to the permanent ones.
     pub(super) extra_workers: usize,
     /// A worker was sent to wait, and the signal has not been notified for it.
@@ -96,7 +98,6 @@ pub(super) enum WorkerStep {
 
 /// Something to pass to the observer after the lock is released.
 pub(super) enum Report {
-    ManyRuns,
     MemberBehind(Arc<dyn AnyCache>),
     Undecodable(BadItem),
     WritesTimedOut { key: Key, cache: Option<LaggingCache> },
@@ -140,6 +141,7 @@ impl ControllerState {
             waited: Durations::default(),
             worked: Durations::default(),
             started: false,
+            leading_since: None,
             extra_workers: 0,
             has_waiting_workers: false,
             sweep_length: MIN_SWEEP_LENGTH,
@@ -156,23 +158,25 @@ impl ControllerState {
         if conditions.hold_reason() == Some(HoldReason::NotLeader) {
             self.sweep_queue();
         }
-        let capacity = self.concurrency.as_mut().map_or(Capacity::ANY, |concurrency| concurrency.capacity(now));
-        if let Some(lowest) = capacity.lowest
-            && let Some(run) = self.next_run(now, conditions, lowest, reports)
-        {
+        self.leading_since = conditions.leading.then(|| self.leading_since.unwrap_or(now));
+        let lowest = self.concurrency.as_ref().map_or(Priority::Low, Concurrency::lowest_priority);
+        if let Some(run) = self.next_run(now, conditions, lowest, reports) {
             return WorkerStep::Run(run);
         }
 
         // Only the timers count that can end the reason for this wait.
-        let timers = if capacity.lowest.is_none() {
-            [None, None]
-        } else if conditions.hold_reason().is_some() {
+        let timers = if conditions.hold_reason().is_some() {
             [self.relists.deadline(), None]
         } else {
             [self.dispatcher.next_deadline().map(|deadline| deadline.at), self.admission.deadline()]
         };
         self.has_waiting_workers = true;
-        WorkerStep::Wait { until: timers.into_iter().flatten().chain(capacity.recheck_at).min() }
+        WorkerStep::Wait { until: timers.into_iter().flatten().min() }
+    }
+
+    /// Since when the key of `run` had waited for a worker. On a standby it has waited for the Lease instead.
+    pub(super) fn waiting_since(&self, run: &Run) -> Time {
+        run.queued_at().max(self.leading_since.unwrap_or(run.started()))
     }
 
     /// Starts the run of the next key that is not held, and has at least the priority `lowest`.
@@ -194,7 +198,7 @@ impl ControllerState {
         // `admission.next` has filled these through `is_namespace_ready`, for the last key that it has checked.
         let namespaces = mem::take(&mut self.caches.guards);
         if let Some(run) = &run {
-            self.run_started(now, run, namespaces, reports);
+            self.run_started(now, run, namespaces);
         }
 
         for (key, event) in self.admission.take_events() {
@@ -208,16 +212,13 @@ impl ControllerState {
         run
     }
 
-    fn run_started(&mut self, now: Time, run: &Run, namespaces: Vec<NamespaceGuard>, reports: &mut Vec<Report>) {
+    fn run_started(&mut self, now: Time, run: &Run, namespaces: Vec<NamespaceGuard>) {
         if Trigger::of(run) != Trigger::FollowUp {
             self.early_runs.run_started(run.key());
             self.echoes.run_started(run.key());
         }
         if let Some(concurrency) = &mut self.concurrency {
             concurrency.run_started(run);
-            if concurrency.take_warning(now) {
-                reports.push(Report::ManyRuns);
-            }
         }
         let key = run.key().clone();
         self.running.push(Running { key, since: now, report_at: now + SLOW_RECONCILE, _namespaces: namespaces });
@@ -251,10 +252,9 @@ impl ControllerState {
         }
 
         // The module's documentation explains this order.
-        let has_freed_capacity = match &mut self.concurrency {
-            Some(concurrency) => concurrency.run_ended(now, &mut self.dispatcher, &run, &verdict),
-            None => false,
-        };
+        if let Some(concurrency) = &mut self.concurrency {
+            concurrency.run_ended(now, &mut self.dispatcher, &run, &verdict);
+        }
         let timer_before_echoes = next_timer(&self.dispatcher);
         let mut status_loop = None;
         if trigger != Trigger::FollowUp {
@@ -272,8 +272,7 @@ impl ControllerState {
         if has_stopped {
             self.operator = None;
         }
-        let has_work =
-            has_freed_capacity || finished.due.is_some() || has_new_timer || !self.dispatcher.queue().is_empty();
+        let has_work = finished.due.is_some() || has_new_timer || !self.dispatcher.queue().is_empty();
         let wakes_workers = has_stopped || (has_work && self.take_waiting_workers());
         RunEnd { finished, status_loop, wakes_workers, has_stopped }
     }

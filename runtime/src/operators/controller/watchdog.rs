@@ -3,7 +3,6 @@
 use super::running::ControllerCore;
 use super::state::SLOW_RECONCILE;
 use crate::base::observe::Observed;
-use crate::base::observe::tracing::slow_server;
 use crate::base::sync::{Signal, deadline};
 use informer_core::controller::Overdue;
 use std::time::{Duration, Instant};
@@ -25,7 +24,6 @@ impl ControllerCore {
         let generation = self.watchdog.generation();
         self.report_overdue();
         self.report_slow();
-        self.report_slow_server();
         self.summarize_held();
         let rollout_interval = self.check_rollout();
 
@@ -85,16 +83,6 @@ impl ControllerCore {
         if let Some(waiting) = waiting {
             self.observe(&Observed::WorkersBusy { controller: &self.name, workers: self.workers, waiting });
         }
-    }
-
-    /// Explains a queue that does not drain although most workers are free.
-    fn report_slow_server(&self) {
-        let mut state = self.state.lock();
-        let queued = state.dispatcher.queue().len();
-        let Some(concurrency) = state.concurrency.as_mut().filter(|_| queued > 0) else { return };
-        let Some(waiting) = concurrency.take_report(self.clock.now()) else { return };
-        drop(state);
-        slow_server(&self.name, queued, waiting);
     }
 
     /// How many keys wait, if every worker has a slow reconcile.

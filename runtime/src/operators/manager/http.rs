@@ -40,7 +40,7 @@ pub(super) fn serve(options: HttpOptions, manager: &ManagerHandle) -> Result<Opt
     let pages = Arc::new(());
     let route = move |path: &str| match path.trim_end_matches('/') {
         "/healthz" if handle.has_hung_controller() => {
-            probe(false, "all workers of a controller hang; see the log", &handle.0.liveness)
+            probe(false, "the reconciles of a controller hang; see the log", &handle.0.liveness)
         }
         "/healthz" if handle.has_halted_controller() => {
             probe(false, "a controller has stopped with one of its sources; see the log", &handle.0.liveness)

@@ -22,7 +22,6 @@ use crate::operators::controller::source_context::SourceContext;
 use crate::operators::controller::startup::{SourceHandler, SourceMonitor};
 use crate::operators::controller::state::ControllerState;
 use crate::operators::controller::trigger::Trigger;
-use crate::operators::controller::workers::MAX_WORKERS;
 use crate::operators::plan::PlanLog;
 use crate::operators::reconcile::claims::Claims;
 use crate::operators::reconcile::fleet::Fleet;
@@ -238,7 +237,7 @@ impl Settings {
         self.check_every_replica(shard.is_some());
         self.resolve_timeouts();
         let workers = self.worker_count();
-        let concurrency = self.adapts_concurrency().then(Concurrency::default);
+        let concurrency = self.limits_backlog().then(Concurrency::default);
         let event_source = Arc::clone(self.event_source.as_ref().or(self.field_manager.as_ref()).unwrap_or(&self.name));
 
         // This takes the policy, the field manager, the kinds and the reads out of `self`.
@@ -295,6 +294,7 @@ impl Settings {
             workers: workers.max(1),
             server: Arc::clone(&parent_cache.shared().server),
             deadline: self.deadline,
+            cuts_short: self.cuts_short,
             watchdog: Signal::new(),
             supports_plan: self.supports_plan,
             plan: PlanLog::of(factory),
@@ -315,13 +315,13 @@ impl Settings {
         (core, loops)
     }
 
-    /// A `Reconciler` without `workers` gets many, and [`Concurrency`] decides how many of them are busy.
-    fn adapts_concurrency(&self) -> bool {
+    /// A `Reconciler` without `workers` keeps some of its workers for new changes; see [`Concurrency`].
+    fn limits_backlog(&self) -> bool {
         self.workers.is_none() && self.policy.is_some()
     }
 
     fn worker_count(&self) -> usize {
-        self.workers.unwrap_or(if self.adapts_concurrency() { MAX_WORKERS } else { ControllerConfig::WORKERS })
+        self.workers.unwrap_or(if self.limits_backlog() { Concurrency::WORKERS } else { ControllerConfig::WORKERS })
     }
 
     /// Zero turns a timeout off, except that children always need `read_own_writes`.

@@ -11,6 +11,8 @@ pub use crate::client::api::plan_hook::PlanSwitch;
 pub use crate::client::api::tracked_write::{WriteCallback, WriteOutcome, WriteTarget};
 #[cfg(feature = "async")]
 pub use crate::client::transport::plain_writes::join_slices;
+#[cfg(feature = "async")]
+pub use crate::client::transport::send_queue::SendQueue;
 pub use crate::client::transport::socket_option::unless_reset;
 pub use crate::client::transport::tcp_options::configure_tcp_with_pings;
 pub use crate::client::transport::tls::provider::default_crypto_provider;

@@ -26,7 +26,7 @@ use bytes::Bytes;
 use h2::client::{self, SendRequest};
 use h2::{Ping, PingPong, Reason, RecvStream};
 use http::Version;
-use informer_runtime::__private::open_streams;
+use informer_runtime::__private::{SendQueue, open_streams};
 use informer_runtime::base::sync::{Arc, Mutex, deadline};
 use informer_runtime::client::config::{Config, Pings};
 use informer_runtime::client::transport::request as outgoing;
@@ -59,6 +59,7 @@ const CLOSED: &str = "the server closed the connection";
 /// An established connection. It stays open while this handle or one of its streams exists.
 pub(crate) struct Connection {
     sender: SendRequest<Bytes>,
+    queue: SendQueue,
     streams: Streams,
     reads: ReadSwitch,
     /// The wait group of the connection's task.
@@ -75,6 +76,7 @@ pub(crate) struct Closing {
 /// A reservation of one stream within the connection's limit.
 pub(crate) struct StreamSlot {
     sender: SendRequest<Bytes>,
+    queue: SendQueue,
     guard: streams::Stream,
     reads: ReadSwitch,
 }
@@ -121,22 +123,36 @@ pub(super) async fn open(socket: TokioSocket, config: Pings, window: u32) -> Res
     let wait_group = Arc::new(WaitGroup::default());
     let pings = io.ping_pong().expect("ping_pong() is called once");
     let silence = keep_alive(pings, config, last_read, streams.clone());
-    tokio::spawn(run(wait_group.enter(), streams.clone(), io, silence));
-    Ok(Connection { sender, streams, reads, wait_group })
+    let queue = SendQueue::default();
+    tokio::spawn(run(wait_group.enter(), streams.clone(), queue.clone(), io, silence));
+    Ok(Connection { sender, queue, streams, reads, wait_group })
 }
 
 /// The task of a connection. It owns the socket, which closes however the task ends.
-async fn run<L>(wait_guard: WaitGroupGuard, streams: Streams, io: L, silence: impl Future<Output = &'static str>)
-where
+async fn run<L>(
+    wait_guard: WaitGroupGuard,
+    streams: Streams,
+    queue: SendQueue,
+    io: L,
+    silence: impl Future<Output = &'static str>,
+) where
     L: Future<Output = Result<(), h2::Error>>,
 {
     let _wait_guard = wait_guard; // declared first, so it is dropped after the socket
     let mut silence = pin!(silence);
     let mut io = pin!(io);
-    let why = poll_fn(|cx| match io.as_mut().poll(cx) {
-        Poll::Ready(Ok(())) => Poll::Ready(CLOSED.to_owned()),
-        Poll::Ready(Err(error)) => Poll::Ready(explain(&error)),
-        Poll::Pending => silence.as_mut().poll(cx).map(str::to_owned),
+    let why = poll_fn(|cx| {
+        // h2 cannot take back a single request.
+        if !queue.may_flush() {
+            return Poll::Ready(
+                "the connection was closed to hold back a write, because writes are disabled".to_owned(),
+            );
+        }
+        match io.as_mut().poll(cx) {
+            Poll::Ready(Ok(())) => Poll::Ready(CLOSED.to_owned()),
+            Poll::Ready(Err(error)) => Poll::Ready(explain(&error)),
+            Poll::Pending => silence.as_mut().poll(cx).map(str::to_owned),
+        }
     })
     .await;
     // Record the reason before `io` is dropped, which wakes the streams.
@@ -201,7 +217,7 @@ impl Connection {
         let most = self.sender.current_max_send_streams().min(MAX_STREAMS as usize);
         let guard = self.streams.enter(most)?;
         self.reads.resume();
-        Some(StreamSlot { sender: self.sender.clone(), guard, reads: self.reads.clone() })
+        Some(StreamSlot { sender: self.sender.clone(), queue: self.queue.clone(), guard, reads: self.reads.clone() })
     }
 }
 
@@ -232,14 +248,14 @@ impl StreamSlot {
     /// Sends a request on this stream and waits for the response head. The error says whether the server may have read
     /// it.
     pub(super) async fn send(self, outgoing: &Outgoing) -> Result<ResponseParts, Lost> {
-        let StreamSlot { sender, guard, reads } = self;
+        let StreamSlot { sender, queue, guard, reads } = self;
         let mut head = outgoing.head.clone();
         *head.version_mut() = Version::HTTP_2;
         let unsent = |error| Lost { fault: fault(&guard, &error), unread: true, dead: true, answered: false };
         let mut sender = sender.ready().await.map_err(unsent)?;
         outgoing.before_send().map_err(|fault| Lost { fault, unread: false, dead: false, answered: false })?;
         let has_no_body = outgoing.body.is_empty();
-        let (response, mut upload) = sender.send_request(head, has_no_body).map_err(unsent)?;
+        let (response, mut upload) = queue.add(outgoing, || sender.send_request(head, has_no_body)).map_err(unsent)?;
         if !has_no_body {
             // An error here also fails the response.
             let _ = upload.send_data(Bytes::copy_from_slice(&outgoing.body), true);

@@ -19,6 +19,7 @@ mod fed;
 mod front;
 mod http2;
 mod informer;
+mod late_wakeups;
 mod manager;
 mod one_thread;
 mod overload;

@@ -16,6 +16,8 @@ pub mod request;
 pub mod reuse;
 pub mod route;
 pub(crate) mod send_gate;
+#[cfg(feature = "async")]
+pub(crate) mod send_queue;
 pub(crate) mod socket_option;
 pub mod stream_limit;
 pub(crate) mod tcp_options;

@@ -2,6 +2,8 @@
 //!
 //! Both runtimes use the same reactor and blocking pool, so they differ only in where tasks are spawned.
 
+#[cfg(feature = "operator")]
+use informer_runtime::adapters::executor::SmallRuntime;
 use informer_runtime::adapters::executor::{BoxFuture, Executor, Sleep, Spawner};
 use informer_runtime::base::clock::AsyncRuntime;
 use informer_runtime::base::sync::Arc;
@@ -51,6 +53,14 @@ pub(crate) fn spawner_on(executor: &Arc<smol::Executor<'static>>) -> Spawner {
         });
         executor.spawn(marked).detach();
     })
+}
+
+/// Creates the executor of a manager's Lease thread. While it waits, that thread drives the reactor if no other does.
+#[cfg(feature = "operator")]
+pub(crate) fn small_runtime() -> std::io::Result<SmallRuntime> {
+    let executor = Arc::new(smol::Executor::new());
+    let spawner = spawner_on(&executor);
+    Ok(SmallRuntime { spawner, run_until: Box::new(move |end| smol::block_on(executor.run(end))) })
 }
 
 struct Smol;

@@ -1,6 +1,8 @@
 //! tokio's timers and scheduler, as an [`Executor`].
 
 use informer_runtime::__private::stack_size;
+#[cfg(feature = "operator")]
+use informer_runtime::adapters::executor::SmallRuntime;
 use informer_runtime::adapters::executor::{BoxFuture, Executor, Sleep, Spawner};
 use informer_runtime::base::clock::AsyncRuntime;
 use informer_runtime::base::sync::Arc;
@@ -36,6 +38,29 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Replaces that timeout, for tests that wait until all threads have ended. Set it before the first callback runs.
 pub static HANDLER_IDLE_TIMEOUT: OnceLock<Duration> = OnceLock::new();
+
+/// Creates the runtime of a manager's Lease thread.
+#[cfg(feature = "operator")]
+pub(crate) fn small_runtime() -> std::io::Result<SmallRuntime> {
+    /// A plain drop would wait for a name lookup that hangs, and panic inside another runtime.
+    struct Detached(Option<Runtime>);
+
+    impl Drop for Detached {
+        fn drop(&mut self) {
+            if let Some(runtime) = self.0.take() {
+                runtime.shutdown_background();
+            }
+        }
+    }
+
+    let runtime = Builder::new_current_thread().thread_name("informer-lease-io").enable_all().build()?;
+    let handle = runtime.handle().clone();
+    let runtime = Detached(Some(runtime));
+    Ok(SmallRuntime {
+        spawner: Arc::new(move |task| drop(handle.spawn(task))),
+        run_until: Box::new(move |end| runtime.0.as_ref().expect("it is taken only in the drop").block_on(end)),
+    })
+}
 
 struct Tokio;
 

@@ -3,6 +3,7 @@
 //! `cargo test` runs the tests on the simulator. The others are ignored: `.ci/run 'real kube|live cluster'` runs those that
 //! need a real server, and `peers/node/test` those in `node`.
 
+mod blocked_runtime;
 mod decode_threads;
 mod every_replica;
 mod hub;

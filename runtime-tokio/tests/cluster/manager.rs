@@ -67,7 +67,7 @@ async fn paused_leader_sends_no_write_before_it_notices_the_loss() {
     let fenced = manager.factory().client().clone();
     let run = tokio::spawn(manager.run());
     eventually("it acquires the Lease", || handle.is_leader() || run.is_finished()).await;
-    // Adapters with threads of their own would keep renewing.
+    // The Lease's thread would keep renewing.
     served.down();
     std::thread::sleep(Duration::from_secs(3));
     served.up().unwrap();

@@ -13,7 +13,7 @@ use informer_tokio::{
     Client, Config, Controller, DynamicObject, Factory, FactoryOptions, Informer, Key, Obj, Object, Outcome, Resource,
     RunningController,
 };
-use informer_tokio::{End, Manager, ManagerOptions};
+use informer_tokio::{End, LeaderElection, Manager, ManagerOptions};
 use std::future::{pending, ready};
 use std::io;
 use std::sync::{Arc, Mutex};
@@ -408,4 +408,16 @@ async fn oldest_failure_ages_although_more_keys_fail_than_are_recorded() {
     let mut page = String::new();
     encode(&mut page, &registry).unwrap();
     assert!(test_support::sample(&page, "informer_controller_oldest_failure_seconds") > Some(999.0), "{page}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn election_stays_on_a_runtime_whose_clock_is_paused() {
+    let served = crate::support::serve();
+    let (sender, mut threads) = unbounded_channel();
+    let note_thread = move || _ = sender.send(std::thread::current().id());
+    let client = crate::support::client(&served).with_request_hook(Arc::new(move |_| note_thread()));
+    let election = LeaderElection::new("lock");
+    let options = ManagerOptions::new().leader_election(election).handle_signals(false);
+    tokio::spawn(Manager::new(client, options).unwrap().run());
+    assert_eq!(threads.recv().await, Some(std::thread::current().id()));
 }

@@ -15,6 +15,8 @@ mod handler;
 mod http1;
 mod inbox;
 mod items;
+#[cfg(feature = "operator")]
+mod lease_thread;
 mod pool;
 mod request;
 mod runtime_end;
@@ -31,6 +33,8 @@ pub use dial::dial;
 pub use http1::{Http1Connection, Lost};
 pub use inbox::ResponseSink;
 pub use items::AsyncItems;
+#[cfg(feature = "operator")]
+pub use lease_thread::{LeaseThread, SmallRuntime};
 pub use pool::Pool;
 pub use shared::{AsyncFactory, Transport};
 pub use socket::{Network, Socket};

@@ -1,6 +1,6 @@
 //! [`TimeSlice`]: how long a loop has kept its thread since it last yielded.
 //!
-//! Under a CPU limit an executor may have one thread, which the renewal of the Lease needs too. A number of steps does not
+//! Under a CPU limit an executor may have one thread, which the watches and requests need too. A number of steps does not
 //! bound that wait, because a step can take any time.
 
 use super::task::Executor;
@@ -8,7 +8,7 @@ use std::future::poll_fn;
 use std::pin::Pin;
 use std::time::{Duration, Instant};
 
-/// A yield takes microseconds, and a renewal has seconds for its few turns.
+/// A yield takes microseconds, and a request has seconds for its few turns.
 const LENGTH: Duration = Duration::from_millis(10);
 
 /// The time in which a task has run, by the executor's clock.

@@ -18,6 +18,20 @@ macro_rules! manager {
             factory.inner.spawn(None, || false, job);
         }
 
+        struct Background {
+            factory: Factory,
+            lease_thread: LeaseThread,
+        }
+
+        impl Background {
+            fn new(factory: Factory, of_controllers: &Factory) -> Self {
+                let of_controllers = Arc::downgrade(&of_controllers.inner);
+                let lease_thread = LeaseThread::new(crate::time::small_runtime, of_controllers, Arc::clone(&factory.inner));
+                Background { factory, lease_thread }
+            }
+        }
+
+        use $crate::adapters::executor::LeaseThread;
         use std::convert::identity as finish;
         $crate::__manager_tasks!(async);
     };
@@ -32,9 +46,26 @@ macro_rules! manager {
             factory.inner.spawn(name, None, move || finish(job));
         }
 
+        struct Background {
+            factory: Factory,
+        }
+
+        impl Background {
+            fn new(factory: Factory, _of_controllers: &Factory) -> Self {
+                Background { factory }
+            }
+        }
+
         use $crate::__private::run_blocking as finish;
         $crate::__manager_tasks!(blocking);
     };
+    (@spawn_lease_loop $host:ident, $name:ident, $job:ident, async) => {{
+        // The loops share one thread, which has its own name.
+        _ = $name;
+        $host.lease_thread.spawn($job)
+    }};
+    (@spawn_lease_loop $host:ident, $name:ident, $job:ident,) => { $host.spawn($name, $job) };
+    (@if_async async $($statement:tt)*) => { $($statement)* };
     (@define $doc_fn:literal, $doc_async:literal, $doc_await:literal, $($async:ident $await:ident)?) => {
         use crate::{Client, DeleteOptions, DynamicObject, Factory, Key, ListOptions};
         use crate::requests::ObjectList;
@@ -97,7 +128,7 @@ macro_rules! manager {
                 let client = hooks.audit_hook(&options).map(|hook| client.with_request_hook(hook)).unwrap_or(client);
                 let [factory, background] = [client.with_write_fence(hooks.write_fence()), client.without_rate_limit()]
                     .map(|client| Factory::with_options(client, hooks.factory_options(&options)));
-                let host = Arc::new(Background(background.clone()));
+                let host = Arc::new(Background::new(background.clone(), &factory));
                 let core = ManagerCore::new(options, hooks, Box::new(Managed(factory.clone())))?;
                 Ok(Manager { core, factory, background, host, unfenced: client })
             }
@@ -191,6 +222,7 @@ macro_rules! manager {
                 self.background.start();
                 let result = finish(self.core.run(&self.host))$(.$await)?;
                 // At most cancelled tasks and a request for the Lease are left, whose results no longer matter.
+                self.host.request_stop();
                 _ = self.background.stop(Duration::from_millis(500))$(.$await)?;
                 // After a failure a reconcile may still be running, so the process should exit soon.
                 self.unfenced.finish_events(Duration::from_millis(if result.is_ok() { 5000 } else { 500 }))$(.$await)?;
@@ -297,17 +329,19 @@ macro_rules! manager {
             }
         }
 
-        struct Background(Factory);
-
         impl Background {
             fn leases(&self, timeout: Duration) -> crate::Api<DynamicObject> {
-                self.0.client().clone().timeout(timeout).api_of(LEASES)
+                self.factory.client().clone().timeout(timeout).api_of(LEASES)
             }
         }
 
         impl Host for Background {
             fn spawn(&self, name: &str, job: Job<'static>) {
-                spawn(&self.0, name, job);
+                spawn(&self.factory, name, job);
+            }
+
+            fn spawn_lease_loop(&self, name: &str, job: Job<'static>) {
+                $crate::manager!(@spawn_lease_loop self, name, job, $($async)?);
             }
 
             fn wait<'a>(&'a self, signal: &'a Signal, seen: u64, until: Option<Instant>) -> Job<'a> {
@@ -315,11 +349,12 @@ macro_rules! manager {
             }
 
             fn send(&self, operation: $crate::client::api::Operation<Vec<u8>>, timeout: Duration) -> Pending<'_, Vec<u8>> {
-                Box::pin(async move { self.0.client().clone().timeout(timeout).execute(operation)$(.$await)? })
+                Box::pin(async move { self.factory.client().clone().timeout(timeout).execute(operation)$(.$await)? })
             }
 
             fn call_lease<'a>(&'a self, key: &'a Key, call: LeaseCall, timeout: Duration) -> Pending<'a, DynamicObject> {
                 Box::pin(async move {
+                    $($crate::manager!(@if_async $async self.lease_thread.check_runtime()?);)?
                     match call {
                         LeaseCall::Get => self.leases(timeout).get(key)$(.$await)?,
                         LeaseCall::Create(lease) => self.leases(timeout).create(key.namespace(), &lease)$(.$await)?,
@@ -346,12 +381,13 @@ macro_rules! manager {
             }
 
             fn watch_lease(&self, elector: Arc<Elector>) {
-                self.0.informer_with(elector.watch_spec()).handle(move |notification| elector.watched(notification));
-                self.0.start();
+                self.factory.informer_with(elector.watch_spec()).handle(move |notification| elector.watched(notification));
+                self.factory.start();
             }
 
             fn request_stop(&self) {
-                self.0.request_stop();
+                $($crate::manager!(@if_async $async self.lease_thread.stop());)?
+                self.factory.request_stop();
             }
         }
     };

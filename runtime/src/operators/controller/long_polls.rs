@@ -1,11 +1,11 @@
-//! Warns about an async reconciler that keeps its thread. With many threads that goes unnoticed, and with one it costs the Lease.
+//! Warns about an async reconciler that keeps its thread. With many threads that goes unnoticed, and with one it stalls the operator.
 
 use super::running::ControllerCore;
 use crate::base::observe::tracing::log_warning;
 use informer_core::Key;
 use informer_core::time::{Duration, Time};
 
-/// Eight workers with polls of this length use up most of the default renew deadline.
+/// A few workers with polls of this length delay the watches and every request by seconds.
 const LONG_POLL: Duration = Duration::from_secs(1);
 
 /// Every reconcile may be affected.
@@ -28,8 +28,8 @@ impl ControllerCore {
         drop(state);
 
         log_warning(format_args!(
-            "controller {}: the reconcile of {key} kept its thread for {duration:.1?} without yielding, which can cost the \
-             Lease; either its code blocks, or the process lacks CPU; move blocking calls and computation to spawn_blocking, \
+            "controller {}: the reconcile of {key} kept its thread for {duration:.1?} without yielding, which delays \
+             other work; either its code blocks, or the process lacks CPU; move blocking calls and computation to spawn_blocking, \
              or raise the CPU limit",
             self.name
         ));

@@ -176,7 +176,7 @@ impl Elector {
                 }
             }
         };
-        host.spawn("informer-election", Box::pin(requests));
+        host.spawn_lease_loop("informer-election", Box::pin(requests));
     }
 
     /// Sets whether this replica takes a free Lease only if no other does so first.

@@ -18,11 +18,13 @@ pub type Job<'a, R = ()> = Pin<Box<dyn Future<Output = R> + Send + 'a>>;
 pub trait Host: Send + Sync {
     /// Runs `job` on a task, or on a thread with this name.
     fn spawn(&self, name: &str, job: Job<'static>);
+    /// Like [`spawn`](Self::spawn), for a loop of requests for Leases. No blocking task can delay it.
+    fn spawn_lease_loop(&self, name: &str, job: Job<'static>);
     /// Waits past the generation `seen` of `signal`, or until the instant.
     fn wait<'a>(&'a self, signal: &'a Signal, seen: u64, until: Option<Instant>) -> Job<'a>;
     /// `Client::execute`.
     fn send(&self, operation: Operation<Vec<u8>>, timeout: Duration) -> Pending<'_, Vec<u8>>;
-    /// Reads or writes one Lease.
+    /// Reads or writes one Lease. It fails while an async runtime is stuck, so that the Lease expires.
     fn call_lease<'a>(&'a self, key: &'a Key, call: LeaseCall, timeout: Duration) -> Pending<'a, DynamicObject>;
     /// Updates a Lease as a dry run, which shows that this replica would be allowed to take it over.
     fn dry_run_lease<'a>(
@@ -42,6 +44,6 @@ pub trait Host: Send + Sync {
     fn delete_lease(&self, key: Key, timeout: Duration) -> Pending<'_, ()>;
     /// Starts an informer of [`Elector::watch_spec`] that calls [`Elector::watched`].
     fn watch_lease(&self, elector: Arc<Elector>);
-    /// Stops that informer. Jobs that were spawned continue.
+    /// Stops that informer. Call it after the elections have ended. The jobs of [`spawn`](Self::spawn) continue.
     fn request_stop(&self);
 }

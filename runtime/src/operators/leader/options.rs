@@ -23,6 +23,10 @@ use std::time::Duration;
 /// Standbys watch the Lease, so they take over a released one after two requests. Without `list` and `watch`, they poll every 2 to
 /// 4.4 s. Lease requests bypass the client's rate limit.
 ///
+/// On tokio and smol, the thread `informer-lease` renews the Leases of a manager and its shards, and calls the observer with the
+/// events of their elections. So a reconciler that blocks does not cost the Lease. The renewals stop once the runtime has run no
+/// new task for a minute. If tokio's clock is paused when the first election starts, the elections run on that runtime instead.
+///
 /// A replica is ready only once the server has accepted an update of its Lease, which a standby shows with a dry run. So a rolling
 /// update that lacks the permission stops before it replaces the working Pod. A replica that creates the Lease sends that dry run
 /// too, and starts its leader tasks after the response.

@@ -1,4 +1,4 @@
-//! A liveness check that fails while an async runtime runs no tasks, because reconcilers block all of its threads.
+//! Notices that an async runtime runs no tasks, because reconcilers block all of its threads, and fails liveness then.
 
 use crate::base::sync::{Arc, Mutex};
 use crate::operators::manager::task::BoxError;
@@ -11,26 +11,44 @@ type Spawner = std::sync::Arc<dyn Fn(Pin<Box<dyn Future<Output = ()> + Send>>) +
 /// Far above the delay of a runtime that is only busy.
 const MAX_DELAY: Duration = Duration::from_secs(15);
 
-/// Returns the check. Each call spawns an empty task, unless an earlier one still waits to run.
+/// Measures how long a runtime takes to run a new task.
+pub(crate) struct Heartbeat {
+    spawn: Spawner,
+    /// When the task was spawned that has not run yet.
+    waiting_since: Arc<Mutex<Option<Instant>>>,
+}
+
+impl Heartbeat {
+    pub(crate) fn new(spawn: Spawner) -> Self {
+        Heartbeat { spawn, waiting_since: Arc::default() }
+    }
+
+    /// How long the empty task of an earlier call has been waiting. If none waits, spawns one and returns zero.
+    pub(crate) fn delay(&self) -> Duration {
+        let mut waiting_since = self.waiting_since.lock();
+        if let Some(since) = *waiting_since {
+            return since.elapsed();
+        }
+        *waiting_since = Some(Instant::now());
+        drop(waiting_since);
+        let waiting_since = Arc::clone(&self.waiting_since);
+        (self.spawn)(Box::pin(async move { *waiting_since.lock() = None }));
+        Duration::ZERO
+    }
+}
+
+/// Returns the liveness check.
 pub fn heartbeat(spawn: Spawner) -> impl Fn() -> Result<(), BoxError> + Send + Sync {
     with_limit(spawn, MAX_DELAY)
 }
 
 fn with_limit(spawn: Spawner, limit: Duration) -> impl Fn() -> Result<(), BoxError> + Send + Sync {
-    let waiting_since: Arc<Mutex<Option<Instant>>> = Arc::default();
+    let heartbeat = Heartbeat::new(spawn);
     move || {
-        let mut since = waiting_since.lock();
-        match *since {
-            Some(since) if since.elapsed() < limit => Ok(()),
-            Some(_) => Err("the runtime runs no tasks; move blocking calls out of async reconcilers".into()),
-            None => {
-                *since = Some(Instant::now());
-                drop(since);
-                let waiting_since = Arc::clone(&waiting_since);
-                spawn(Box::pin(async move { *waiting_since.lock() = None }));
-                Ok(())
-            }
+        if heartbeat.delay() > limit {
+            return Err("the runtime runs no tasks; move blocking calls out of async reconcilers".into());
         }
+        Ok(())
     }
 }
 
@@ -45,6 +63,7 @@ mod tests {
         let queue = Arc::clone(&tasks);
         let check = with_limit(std::sync::Arc::new(move |task| queue.lock().push(task)), Duration::ZERO);
         assert!(check().is_ok());
+        std::thread::sleep(Duration::from_millis(1));
         assert!(check().is_err() && check().is_err());
         run_blocking(tasks.lock().pop().unwrap());
         assert!(tasks.lock().is_empty() && check().is_ok());

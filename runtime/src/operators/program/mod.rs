@@ -36,6 +36,8 @@ mod yaml;
 
 #[cfg(feature = "main")]
 pub use flag_names::FlagNames;
+#[cfg(feature = "async")]
+pub(crate) use heartbeat::Heartbeat;
 pub use heartbeat::heartbeat;
 #[cfg(feature = "main")]
 pub use invocation::{Invocation, NoFlags, Step};

@@ -108,7 +108,7 @@ impl LeasePoller {
                 }
             }
         };
-        host.spawn("informer-shards", Box::pin(requests));
+        host.spawn_lease_loop("informer-shards", Box::pin(requests));
     }
 
     /// Returns the next step of the request loop, or `None` after a stop.

@@ -50,7 +50,7 @@ const STOP_POLL: Duration = Duration::from_millis(100);
 ///
 /// // In a program without an `Operator`:
 /// fn add_controller(factory: &Factory) {
-///     declare(Controller::new(factory.informer::<Site>()).field_manager("site-operator")).start();
+///     declare(Controller::new(factory.informer::<Site>()).field_manager("site-operator")).owns_status().start();
 /// }
 /// ```
 ///

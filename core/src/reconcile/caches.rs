@@ -35,8 +35,6 @@ pub trait Caches: Sync {
     fn watch_input(&self, _parent: &Key, _resource: &str, _key: &Key) -> Option<String> {
         None
     }
-    /// True once the `Ready` of a parent was reported as another operator's.
-    fn has_foreign_parents(&self) -> bool;
     /// The rate limit of diagnoses. `None` turns them and follow-ups off.
     fn pace(&self) -> Option<&dyn SharedPace>;
     /// Grows whenever a kind of children is installed or removed.

@@ -122,10 +122,6 @@ pub enum ChildEffect {
 pub enum Limitation {
     /// The server drops status fields.
     DroppedFields,
-    /// Another manager owns the `Ready` of a parent.
-    ForeignReady,
-    /// That manager may also be a backup tool.
-    UnclearReady,
     /// A release changes workloads, and has the revision of its predecessor.
     UnchangedRevision,
     /// The server rejects the migration of `managedFields`.

@@ -14,7 +14,6 @@ use super::failure::{ErrorClass, Failure};
 use super::machine::{Machine, Procedure, StepResult};
 use super::ready_facts::ready_facts;
 use super::report::WriteReport;
-use super::status_memory::ReadyOwner;
 use super::task::Task;
 use crate::controller::Verdict;
 use crate::controller::ending::Conclusion;
@@ -167,6 +166,5 @@ impl Procedure for Publish<'_> {
 
 /// True if this parent gets a `Ready` from this controller.
 fn shows_ready(machine: &Machine<'_>) -> bool {
-    let is_foreign = matches!(machine.memory.status.ready_owner(), ReadyOwner::Foreign | ReadyOwner::Unclear { .. });
-    machine.rules.writes_ready() && !is_foreign && !machine.run.is_deselected()
+    machine.rules.writes_ready() && !machine.run.is_deselected()
 }

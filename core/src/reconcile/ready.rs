@@ -3,7 +3,7 @@
 //! `Ready` is written when a reconcile ends, and when one on a thread passes its deadline. It stays as it is:
 //!
 //! - while a conflict or a lost response is retried, for 5 s at most, unless a claim is being deleted;
-//! - if `Controller::only` rejects the parent, or the condition is the cluster's or another operator's;
+//! - if `Controller::only` rejects the parent, or the condition is the cluster's;
 //! - in the writes of `save_status`, and of an earlier reconcile's report.
 //!
 //! Otherwise the first row that applies decides. The last column says how it reaches [`decide_ready`].

@@ -12,7 +12,7 @@ use alloc::vec::Vec;
 pub struct Policy {
     /// The type of the condition that the library writes; `None` if it writes none.
     pub ready_type: Option<String>,
-    /// That condition is certainly this controller's, because the user has named it or has declared the parents' CRD.
+    /// That condition is this controller's, because the user has named it or has shown that the kind is the program's.
     pub owns_condition: bool,
     /// `status.observedGeneration` is another controller's.
     pub leaves_generation: bool,
@@ -35,6 +35,28 @@ pub struct Policy {
 impl Policy {
     pub(super) fn may_prune(&self, resource: &Resource) -> bool {
         self.prunable.iter().any(|allowed| allowed.group == resource.group && allowed.plural == resource.plural)
+    }
+
+    /// Notes that the kind of the `parents` is the program's own. A built-in kind never is.
+    pub fn claim_status(&mut self, parents: &Resource) {
+        self.owns_condition |= !is_built_in_group(&parents.group);
+    }
+
+    /// Checks that the `Ready` of the `parents` is this controller's, if it is to write that.
+    ///
+    /// # Errors
+    ///
+    /// If they may be of another operator's kind. The message says what to declare.
+    pub fn check_parents(&self, parents: &Resource) -> Result<(), String> {
+        if self.ready_type.is_none() || self.owns_condition || is_built_in_group(&parents.group) {
+            return Ok(());
+        }
+        Err(format!(
+            "nothing shows that {parents} is this program's own kind, so the condition Ready may be another \
+             operator's. If the kind is yours, call Reconciler::owns_status, give its type a ParentStatus, or use \
+             Operator::crd with Operator::controller. Otherwise call Reconciler::without_status or \
+             Reconciler::condition_type"
+        ))
     }
 
     /// The controller's finalizers, current and retired.
@@ -70,11 +92,6 @@ impl Rules {
     /// True if each reconcile ends with a write of the condition `Ready`. That of a built-in kind is the cluster's.
     pub fn writes_ready(&self) -> bool {
         self.policy.ready_type.is_some() && (self.policy.owns_condition || !is_built_in_group(&self.parents.group))
-    }
-
-    /// True if the parents may be another operator's, whose `Ready` then stays as it is.
-    pub(super) fn yields_ready(&self) -> bool {
-        self.writes_ready() && !self.policy.owns_condition
     }
 
     /// The type of the condition that says whether a parent is ready.

@@ -21,17 +21,15 @@
 
 use super::caches::Cached;
 use super::failure::{ErrorClass, Failure};
-use super::foreign::{condition_hash, yield_if_foreign};
 use super::io::{Limitation, Notice, Request};
 use super::machine::{MAX_CONFLICTS, Machine, Procedure, StepResult};
 use super::status_change::status_change;
-use super::status_memory::{Freshness, ReadyOwner, StatusRecord};
+use super::status_memory::{Freshness, StatusRecord};
 use crate::object::{Uid, Version, stored_version};
 use crate::operator::children::{PatchFormat, Rival};
-use crate::operator::ready_notes::ReadyNotes;
 use crate::operator::status::{DroppedFields, MigrationStep, ParentMigration, StatusDigest};
 use crate::operator::status::{StatusTurn, StatusUpdate, StatusWrite};
-use crate::operator::view::{ConditionView, metadata};
+use crate::operator::view::metadata;
 use crate::wire::rfc3339;
 use alloc::boxed::Box;
 use alloc::format;
@@ -105,7 +103,6 @@ impl WriteStatus {
             has_changed: false,
             has_tried_migration: last.is_some_and(|last| last.has_tried_migration),
         };
-        this.yield_foreign_ready(machine);
 
         let is_migration_due = this.is_migration_due(machine);
         if freshness == Freshness::Plausible && !is_migration_due && this.write.is_settled(&this.live) {
@@ -135,7 +132,6 @@ impl WriteStatus {
         self.live = live;
         self.rival = None;
 
-        self.yield_foreign_ready(machine);
         match machine.memory.status.fight.turn(machine.clocks.now, &self.write, &self.live) {
             StatusTurn::Write => {}
             StatusTurn::Repair(rival) => self.rival = Some(rival),
@@ -146,20 +142,6 @@ impl WriteStatus {
             }
         }
         if self.is_migration_due(machine) { self.start_migration(machine) } else { self.send_patch(machine) }
-    }
-
-    /// Takes `Ready` out of the write if `live` shows that it is another operator's.
-    fn yield_foreign_ready(&mut self, machine: &mut Machine<'_>) {
-        let Some(next) = self.yielding_ready_hash(machine) else { return };
-        if yield_if_foreign(machine, &self.live, next) {
-            self.write.leave("Ready");
-            self.write.leave(&ReadyNotes::condition_type("Ready"));
-        }
-    }
-
-    /// The hash of the `Ready` in this write. `None` if it has none, or if the controller never yields its `Ready`.
-    fn yielding_ready_hash(&self, machine: &Machine<'_>) -> Option<u64> {
-        self.write.condition("Ready").filter(|_| machine.rules.yields_ready()).map(ConditionView).map(condition_hash)
     }
 
     /// Sends the patch, if anything differs.
@@ -260,9 +242,6 @@ impl WriteStatus {
     /// Records that `live` has the wanted status.
     fn remember_settled(&self, machine: &mut Machine<'_>, digest: Option<StatusDigest>) {
         machine.memory.status.fight.stated(&self.write);
-        if let Some(hash) = self.yielding_ready_hash(machine) {
-            machine.memory.status.owner_found(ReadyOwner::Ours(hash));
-        }
         let record = StatusRecord { fingerprint: Some(self.fingerprint), digest, ..self.unsettled_record(machine) };
         machine.memory.status.record(record);
     }

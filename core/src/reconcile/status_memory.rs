@@ -15,7 +15,6 @@ use serde_json::Value;
 pub(super) struct StatusMemory {
     last: Option<StatusRecord>,
     pub(super) fight: StatusFight,
-    ready_owner: ReadyOwner,
     hidden_conditions: Option<Box<Value>>,
     unsaved: Option<Box<UnsavedReport>>,
     /// The fields that the server has dropped at some time, until the cache shows them.
@@ -72,20 +71,6 @@ impl Freshness {
     }
 }
 
-/// Whose `Ready` a parent has, if its kind may be another operator's.
-#[derive(Clone, Copy, Default, PartialEq)]
-pub(super) enum ReadyOwner {
-    #[default]
-    Unknown,
-    /// Holds a hash of its status, reason and message.
-    Ours(u64),
-    /// Another manager has written it, with the generation `observed`. It may be a copy of ours.
-    Unclear {
-        observed: Option<i64>,
-    },
-    Foreign,
-}
-
 impl StatusMemory {
     /// Begins a write, and returns the record of the last one. A parent with another uid starts afresh.
     pub(super) fn begin_write(&mut self, parent: &Parent) -> Option<&StatusRecord> {
@@ -104,14 +89,6 @@ impl StatusMemory {
     /// False if `parent` has changed since the last write of the status.
     pub(super) fn is_at(&self, parent: &Parent) -> bool {
         self.last.as_ref().is_none_or(|last| last.uid == *parent.reference.uid && last.version == parent.version)
-    }
-
-    pub(super) fn ready_owner(&self) -> ReadyOwner {
-        self.ready_owner
-    }
-
-    pub(super) fn owner_found(&mut self, owner: ReadyOwner) {
-        self.ready_owner = owner;
     }
 
     /// The conditions on the server, if they hold records and the cached type does not show them.

@@ -234,7 +234,7 @@ fn alert_rules_use_only_exported_metrics_and_labels() {
     let widget = json!({"apiVersion": "example.com/v1", "kind": "Widget", "metadata": {"namespace": "web", "name": "a"}, "status": status});
     served.with(|server, _| server.put(&Widget::resource(), &widget.to_string()).unwrap());
     let widgets = Controller::new(manager.factory().informer_of::<DynamicObject>(Widget::resource()));
-    _ = widgets.field_manager("test").reconcile(|_, _| Ok(End::waiting("NoSecret", "it waits"))).start();
+    _ = widgets.field_manager("test").reconcile(|_, _| Ok(End::waiting("NoSecret", "it waits"))).owns_status().start();
     let start = |maps, _| {
         let controller = Controller::new(maps).field_manager("test").rollout(Rollout::new("v1"));
         _ = controller.reconcile(|_, _| Ok(End::complete())).start();

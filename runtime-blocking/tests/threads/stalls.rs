@@ -98,7 +98,7 @@ fn key_page_shows_runs_reads_and_a_child_that_keeps_being_rewritten() {
         cx.apply_child(&widget, &ConfigMap::new("shop", &"x".repeat(6.min(length + 1))))?;
         Ok(End::complete())
     });
-    reconciler.start();
+    reconciler.owns_status().start();
     let replica = Replica::spawn(manager.handle(), || manager.run());
     shows(&replica, "/status", "keeps rewriting ConfigMap web/shop: 6 writes in a row", 1);
     let page = get(&replica.handle, "/status/web/shop").1;
@@ -137,7 +137,7 @@ fn stuck_rollout_and_deleted_children_show_in_metrics_and_on_the_page() {
             cx.apply_child(&widget, &ConfigMap::new(&format!("{}-{revision}", widget.key().name()), revision))?;
             Ok(End::complete())
         });
-        reconciler.start();
+        reconciler.owns_status().start();
         Replica::spawn(manager.handle(), || manager.run())
     };
     let first = start("v1");

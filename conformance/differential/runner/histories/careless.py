@@ -48,28 +48,6 @@ def status_is_restored_from_backup(site: Site) -> None:
     site.checkpoint("added", site.all_ready)
 
 
-@history(Setup("without-crd", other_crds=("App",)))
-def ready_is_another_operators(site: Site) -> None:
-    site.operator.stop()
-    site.create_app("theirs")
-    ready = {"type": "Ready", "status": "False", "reason": "Issuing", "message": "", "lastTransitionTime": "2025-01-01T00:00:00Z"}
-    site.write_status("theirs", "issuer", {"observedGeneration": 1, "conditions": [ready]})
-    site.operator.start(site.side)
-    site.checkpoint("started", None)
-
-
-@history(Setup("without-crd", other_crds=("App",)))
-def paused_operator_does_not_follow_edit(site: Site) -> None:
-    site.operator.stop()
-    site.create_app("theirs")
-    since = site.get(site.apps, "theirs")["metadata"]["creationTimestamp"]
-    ready = {"type": "Ready", "status": "False", "reason": "Unhealthy", "observedGeneration": 1, "lastTransitionTime": since}
-    site.write_status("theirs", "autoscaler", {"conditions": [ready]})
-    site.edit_app("theirs", paused=True)
-    site.operator.start(site.side)
-    site.checkpoint("edited", None)
-
-
 @history(Setup("mirror"))
 def leader_task_reads_slow_member(site: Site) -> None:
     site.create(CONFIG_MAP, "wanted", {}, site.create_namespace("member"))

@@ -22,6 +22,7 @@ mod options;
 mod others;
 mod own_kind;
 mod pace;
+mod parent_kinds;
 mod passwords;
 mod pruning;
 mod pruning_faults;

@@ -126,7 +126,7 @@ fn placeholder_version_works_in_the_later_steps_of_a_reconcile() {
             assert!(!cx.save_status(&stored)?);
             Ok(End::complete())
         });
-    reconciler.finalizer("plan.test/a", |_, _| Ok(End::complete())).start();
+    reconciler.finalizer("plan.test/a", |_, _| Ok(End::complete())).owns_status().start();
     let expected = "\
 Site later-steps/web
   change Site web: metadata.finalizers, metadata.labels.a

@@ -36,7 +36,7 @@ fn error_with_a_varying_text_sends_under_20_requests_in_10_s() {
         cx.apply_child(&site, job)?;
         Ok(End::complete())
     });
-    let running = reconciler.start();
+    let running = reconciler.owns_status().start();
     let message = || cluster.get("sites", "a").unwrap().unwrap()["status"]["conditions"][0]["message"].to_string();
     let start = std::time::Instant::now();
     factory.start();

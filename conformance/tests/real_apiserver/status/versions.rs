@@ -160,7 +160,7 @@ fn forbidden_migration_warns_once_and_fails_no_reconcile() {
         cx.report(&site, |fields: &mut Fields| fields.phase = "New".into())?;
         Ok(End::complete())
     });
-    let running = reconciler.start();
+    let running = reconciler.owns_status().start();
     cluster.wait_idle(&factory).unwrap();
     assert_eq!((running.counts().failures, denials.load(SeqCst)), (0, 2), "each parent is tried once");
     assert_eq!(cluster.get("sites", "two/parent").unwrap().unwrap()["status"]["phase"], "New");

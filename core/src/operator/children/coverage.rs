@@ -12,13 +12,14 @@ use alloc::vec::Vec;
 use serde_json::Value;
 
 /// The groups of kube-apiserver that have a dot in their name, as those of custom resources must.
-const BUILT_IN_GROUPS: [&str; 13] = [
+const BUILT_IN_GROUPS: [&str; 14] = [
     "admissionregistration.k8s.io",
     "apiextensions.k8s.io",
     "apiregistration.k8s.io",
     "certificates.k8s.io",
     "coordination.k8s.io",
     "discovery.k8s.io",
+    "events.k8s.io",
     "flowcontrol.apiserver.k8s.io",
     "networking.k8s.io",
     "node.k8s.io",

@@ -37,7 +37,7 @@ impl ConditionChanges {
     }
 
     /// Neither sets nor removes the condition of this type.
-    pub(super) fn leave(&mut self, type_: &str) {
+    fn leave(&mut self, type_: &str) {
         self.wanted.retain(|wanted| !ConditionView(wanted).has_type(type_));
         self.removed_types.retain(|removed| removed != type_);
     }

@@ -35,16 +35,6 @@ impl StatusWrite {
         (!changes.is_empty()).then(|| json!({"metadata": {"resourceVersion": version}, "status": changes}))
     }
 
-    pub(crate) fn condition(&self, type_: &str) -> Option<&Value> {
-        self.update.conditions.stated().find(|(name, _)| *name == type_).map(|(_, wanted)| wanted)
-    }
-
-    /// Leaves the condition of this type and `observedGeneration` as they are.
-    pub(crate) fn leave(&mut self, type_: &str) {
-        self.update.conditions.leave(type_);
-        self.update.writes_generation = false;
-    }
-
     /// The stated fields that `stored` lacks, which is the object of `resource` after the patch.
     pub fn dropped_fields(&self, stored: &Value, resource: &Resource) -> DroppedFields {
         DroppedFields::find(&self.update.fields, &stored["status"], resource)

@@ -85,7 +85,7 @@ impl Informers {
     pub(super) fn new(setup: Setup, release: Release) -> Self {
         let mut policy = Policy {
             ready_type: Some("Ready".into()),
-            owns_condition: setup.owns_condition,
+            owns_condition: true,
             finalizer: setup.has_finalizer.then(|| FINALIZER.into()),
             skips_timer_reconciles: setup.skips_timer_reconciles,
             prunable: Vec::from_iter(setup.may_prune_databases.then(|| Kind::Database.resource())),
@@ -250,9 +250,6 @@ impl Caches for Informers {
     }
     fn pace(&self) -> Option<&dyn SharedPace> {
         self.setup.diagnoses.then_some(self as _)
-    }
-    fn has_foreign_parents(&self) -> bool {
-        false
     }
     fn install_changes(&self) -> u64 {
         0

@@ -130,8 +130,6 @@ pub(super) fn notice(notice: &Notice) -> String {
 fn subject(limitation: Limitation) -> String {
     match limitation {
         Limitation::DroppedFields => "dropped fields".into(),
-        Limitation::ForeignReady => "another's Ready".into(),
-        Limitation::UnclearReady => "an unclear Ready".into(),
         Limitation::UnchangedRevision => "an unchanged revision".into(),
         Limitation::Migration => "a refused migration".into(),
         Limitation::HiddenOwners(kind) => format!("the hidden owners of {}", kind_name(kind)),

@@ -63,8 +63,6 @@ pub(super) struct Setup {
     pub(super) is_scripted: bool,
     /// The caches leave out the objects with the label [`HIDDEN`](super::caches::HIDDEN).
     pub(super) has_filter: bool,
-    /// The operator declares the parents' CRD. Otherwise their `Ready` may be another operator's.
-    pub(super) owns_condition: bool,
 }
 
 impl Default for Setup {
@@ -92,7 +90,6 @@ impl Default for Setup {
             has_retired_finalizer: false,
             is_scripted: false,
             has_filter: false,
-            owns_condition: true,
         }
     }
 }

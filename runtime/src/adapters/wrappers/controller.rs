@@ -699,7 +699,7 @@ macro_rules! async_controller {
         ///
         /// // In a program without an `Operator`:
         /// fn add_controller(factory: &Factory) {
-        ///     declare(Controller::new(factory.informer::<Site>()).field_manager("site-operator")).start();
+        ///     declare(Controller::new(factory.informer::<Site>()).field_manager("site-operator")).owns_status().start();
         /// }
         /// ```
         ///

@@ -58,7 +58,8 @@ macro_rules! __reconciler {
                 ///
                 /// If a parent does not decode, `is_member` sees it with empty values in place of those that do not fit. That
                 /// decides only whether the error is shown on it. If an enum does not fit, and the parent has neither your status nor
-                /// your finalizer, it gets an Event and no status, because that value may assign it to another operator.
+                /// your finalizer, it gets an Event and no status, because that value may assign it to another operator. For the
+                /// same reason, one without your finalizer is left alone if another client has written its `Ready`.
                 ///
                 /// # Panics
                 ///
@@ -110,13 +111,9 @@ macro_rules! __reconciler {
             ///
             /// # Status
             ///
-            /// The `Ready` and `observedGeneration` of a built-in kind stay as they are. So do those of a custom kind that
-            /// [`Operator::crd`](crate::Operator::crd) does not declare, while another field manager owns the parent's `Ready`. Once that
-            /// was seen, new parents get none either. A failure is
-            /// then the warning Event `ReconcileFailed`, and `cx.report` still works.
-            ///
-            /// A restored `Ready` is yours if it is older than its object or your last write, and reads like one of yours. If it could be
-            /// yours or another operator's, it stays with a warning, and new parents get theirs. `Operator::crd` makes it yours.
+            /// The `Ready` and `observedGeneration` of a built-in kind stay as they are. A failure is then the warning Event
+            /// `ReconcileFailed`, and `cx.report` still works. For a custom kind, the controller has to show
+            /// [whose status it is](Self::owns_status).
             ///
             /// A change of the status runs the reconciler again. After 100 such runs in a row that have each changed it again, or 20 if
             /// only times near the current one change or a condition's message has six digits, the next waits for 100 ms.
@@ -297,6 +294,19 @@ macro_rules! __reconciler {
                     self
                 }
 
+                /// States that the parents' custom kind is yours, so that the library writes its `Ready` and `observedGeneration`.
+                ///
+                /// That is implied if the parents' type has a [`ParentStatus`](crate::ParentStatus), or if the `Operator` whose
+                /// `controller`, `controller_with` or `sharded` adds this controller has [the CRD](crate::Operator::crd). A
+                /// `ParentStatus` does not count inside a wrapper such as `Compact`.
+                ///
+                /// On another operator's kind, call [`without_status`](Self::without_status) or
+                /// [`condition_type`](Self::condition_type) instead. With none of these, the controller does not [start](Self::start).
+                pub fn owns_status(mut self) -> Self {
+                    self.policy.claim_status(&self.functions.resource);
+                    self
+                }
+
                 /// Renames the condition `Ready`, for a second controller of the same parents, or for a kind that is not yours. That
                 /// also leaves `status.observedGeneration` to the main controller.
                 ///
@@ -323,6 +333,12 @@ macro_rules! __reconciler {
                 /// The controller needs a [`field_manager`](Controller::field_manager).
                 ///
                 /// See the example on [`Controller`].
+                ///
+                /// # Panics
+                ///
+                /// An `Operator` panics in the same cases, before it sends a request:
+                ///
+                /// - The parents are of a custom kind, and nothing shows [whose status they have](Self::owns_status).
                 pub fn start(self) -> RunningController {
                     let Reconciler { mut controller, policy, functions } = self;
                     controller.builder = __private::with_policy(controller.builder, policy);

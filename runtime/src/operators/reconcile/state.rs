@@ -221,10 +221,6 @@ impl Caches for OperatorState {
         (source.input_version)(key)
     }
 
-    fn has_foreign_parents(&self) -> bool {
-        self.limitations.lock().contains(&Limitation::ForeignReady)
-    }
-
     fn claims(&self, kind: usize) -> Option<&dyn ClaimCache> {
         Some(self.kinds[kind].claims.as_ref()?)
     }

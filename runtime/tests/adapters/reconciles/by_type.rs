@@ -166,7 +166,7 @@ fn late_informer_of_a_managed_kind_fills_without_a_start() {
         let factory = Factory::new(cluster.factory.client().clone());
         let controller =
             Controller::new(factory.informer::<Widget>()).field_manager("test").manages_kind::<ConfigMap>();
-        let _running = controller.reconcile(|_, _| reconcile!(Ok(End::complete()))).start();
+        let _running = controller.reconcile(|_, _| reconcile!(Ok(End::complete()))).owns_status().start();
         factory.start();
         let maps = factory.informer_of::<informer_core::DynamicObject>(ConfigMap::resource());
         until(|| maps.has_synced());
@@ -190,7 +190,7 @@ fn manages_kind_shares_one_cache_of_the_parents_namespace_among_shards() {
                         Ok(End::complete())
                     })
                 });
-            reconciler.start();
+            reconciler.owns_status().start();
         };
         manager.sharded(Sharding::new("lock", 3), || InformerSpec::new().namespace("ns"), setup).unwrap();
         let factory = manager.factory().clone();

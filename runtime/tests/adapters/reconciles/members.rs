@@ -328,7 +328,7 @@ fn member_object_with_the_parents_name_is_not_taken_for_the_parent() {
         for host in 0..20 {
             remote.site("a", &format!("10.0.1.{host}"));
         }
-        let running = reconciler.start();
+        let running = reconciler.owns_status().start();
         member.join(&running);
         hub.factory.start();
         let parent = || json!(parents.lister().get(&Key::new("ns", "a")).as_deref());

@@ -38,7 +38,7 @@ fn keep_child(widgets: Informer<Widget>) -> RunningController {
                 Ok(End::complete())
             })
         });
-    reconciler.start()
+    reconciler.owns_status().start()
 }
 
 /// Fetches the ConfigMap `input` from the namespace in each Widget's annotation. Returns a function that waits for a result.

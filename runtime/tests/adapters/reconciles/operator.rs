@@ -177,7 +177,7 @@ fn child_of_a_metadata_only_informer_does_not_parse() {
                 panic!("the stored password would be missing from now on")
             })
         });
-        reconciler.start();
+        reconciler.owns_status().start();
         cluster.factory.start();
         until(|| cluster.reported("its informer caches only metadata") > 0);
         assert_eq!((cluster.maps(), cluster.reported("would be missing")), ("password=1".into(), 0));

@@ -110,6 +110,7 @@ fn canary_that_fails_at_a_slow_server_is_retried_ahead_of_the_backlog() {
                     Ok(End::complete())
                 })
             })
+            .owns_status()
             .start();
         cluster.factory.start();
         until(|| attempts.len() >= 12);

@@ -151,7 +151,7 @@ fn failed_reconcile_is_run_by_changes_of_others_but_not_by_its_own_status() {
             let error = ReconcileError::retry_after(format!("error {}", log.len()), HOUR);
             reconcile!(if widget.key().name() == "a" { Err(error) } else { Ok(End::complete()) })
         });
-        let running = reconciler.start();
+        let running = reconciler.owns_status().start();
         cluster.factory.start();
         // A new object's event comes after the echo.
         let assert_runs = |failures: u64, marker: &str| {

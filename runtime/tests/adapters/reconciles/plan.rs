@@ -72,7 +72,7 @@ fn start_release(widgets: Informer<Widget>, maps: &Informer<DynamicObject>, valu
             Ok(End::complete())
         })
     });
-    reconciler.start();
+    reconciler.owns_status().start();
     reconciles
 }
 
@@ -316,6 +316,7 @@ fn plan_names_a_missing_kind_of_a_sharded_controller_once() {
                     .manages_kind::<ConfigMap>()
                     .supports_plan()
                     .reconcile(|_, _| reconcile!(Err("it ran".into())))
+                    .owns_status()
                     .start();
             };
             manager.sharded(Sharding::new("shards", 3), InformerSpec::new, setup).unwrap();

@@ -18,7 +18,7 @@ fn start(widgets: Informer<DynamicObject>, maps: &Informer<DynamicObject>, revis
                 Ok(End::complete())
             })
         });
-    reconciler.start();
+    reconciler.owns_status().start();
 }
 
 impl Cluster {

@@ -62,7 +62,7 @@ fn optional_children_follow_their_crd_under_sharding_and_several_namespaces() {
                     Ok(End::complete())
                 })
             });
-            reconciler.start();
+            reconciler.owns_status().start();
         };
         manager.sharded(Sharding::new("lock", 2), InformerSpec::new, setup).unwrap();
         let want = |name, map: &str| cluster.put::<Widget>(name, json!({"metadata": {"labels": {"map": map}}}));

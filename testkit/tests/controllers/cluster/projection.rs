@@ -105,11 +105,14 @@ fn reconcile_as<P: Object + Serialize>(cluster: &Cluster) -> (Result<(), Error>,
     let (sender, results) = mpsc::channel();
     let operator = Operator::new("test", "1").without_leader_election().controller(move |widgets: Controller<P>| {
         let sender = sender.clone();
-        widgets.manages_kind::<SecretType>().reconcile(move |widget, cx| {
-            _ = sender.send(cx.report(&widget, |fields: &mut Fields| fields.note = "seen".into()));
-            cx.apply_child(&widget, json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "child"}}))?;
-            Ok(End::complete())
-        })
+        widgets
+            .manages_kind::<SecretType>()
+            .reconcile(move |widget, cx| {
+                _ = sender.send(cx.report(&widget, |fields: &mut Fields| fields.note = "seen".into()));
+                cx.apply_child(&widget, json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "child"}}))?;
+                Ok(End::complete())
+            })
+            .owns_status()
     });
     let running = cluster.run(&operator).unwrap();
     // This also fails for a request that the printed permissions would not allow.

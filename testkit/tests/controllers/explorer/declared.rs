@@ -63,7 +63,7 @@ pub(super) fn start_declared(
             let site = Site { json: object.parse()?, object, cx, children: maps.lister() };
             reconcile(&Declared { spec: site.json["spec"].clone(), site })
         });
-    reconciler.start()
+    reconciler.owns_status().start()
 }
 
 pub(super) fn declared(

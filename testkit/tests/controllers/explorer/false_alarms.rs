@@ -111,7 +111,7 @@ fn heavy_declared_children_with_a_password_and_its_checksum_raise_no_alarm() {
             cx.apply_child(&site, Child::new(deployment).recreate())?;
             Ok(End::complete())
 });
-        Ok(reconciler.start())
+        Ok(reconciler.owns_status().start())
     });
     let report = clean_report(with_site(explorer).step("upgrade", image("v2")));
     assert!(!report.masked.iter().any(|line| line.contains("informer-child")), "{report}");

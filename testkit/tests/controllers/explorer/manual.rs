@@ -26,7 +26,7 @@ fn managing(
             reconcile(&cx, &site, site.parse::<Value>()?["spec"].take())?;
             Ok(End::complete())
         });
-        Ok(reconciler.start())
+        Ok(reconciler.owns_status().start())
     });
     explorer.manifest(CRD)
 }

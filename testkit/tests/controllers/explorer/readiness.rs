@@ -21,7 +21,7 @@ fn settling_and_status_less_children_are_clean() {
             cx.apply_child(&site, Child::new(object(NOTES, "a", json!({}))))?;
             Ok(End::complete())
         });
-        Ok(reconciler.start())
+        Ok(reconciler.owns_status().start())
     });
     let ready = json!({"status": {"conditions": [{"type": "Ready", "status": "True"}]}});
     let is_ready =

@@ -37,7 +37,7 @@ fn ignoring_updates(is_ignored: fn(&Value) -> bool, reconcile: fn(&Declared) -> 
             let site = Site { json: object.parse()?, object, cx, children: children.clone() };
             reconcile(&Declared { spec: Value::Null, site })
         });
-        Ok(reconciler.start())
+        Ok(reconciler.owns_status().start())
     }))
 }
 

@@ -19,7 +19,7 @@ fn start_operator() -> Factory {
         cx.apply_child(&parent, Child::new(parent.parse::<Value>()?["spec"]["child"].take()).recreate())?;
         Ok(End::complete())
     });
-    reconciler.start();
+    reconciler.owns_status().start();
     factory.start();
     factory
 }
@@ -156,7 +156,7 @@ impl Family {
             reasons.lock().unwrap().push((json["metadata"]["generation"].as_i64().unwrap(), readiness.reason().into()));
             Ok(End::complete())
         });
-        reconciler.start();
+        reconciler.owns_status().start();
         factory.start();
         factory
     }

@@ -37,7 +37,7 @@ fn start(revision: &'static str, has_rollout: bool) -> Release {
         cx.apply_child(&parent, workload(&DEPLOYMENTS, parent.key().name(), revision, 1))?;
         Ok(End::complete())
     });
-    let controller = reconciler.start();
+    let controller = reconciler.owns_status().start();
     Release { replica: Replica::spawn(manager.handle(), || manager.run()), proxy, controller }
 }
 

@@ -221,6 +221,14 @@ impl Settings {
         );
     }
 
+    /// Panics if a `Reconciler` has not said what the library cannot know about a custom kind.
+    pub(super) fn refuse_undeclared_kinds(&self, parents: &Resource) {
+        let Some(policy) = &self.policy else { return };
+        if let Err(why) = policy.check_parents(parents) {
+            panic!("controller {}: {why}", self.name);
+        }
+    }
+
     fn needs_operator_state(&self, factory: &FactoryCore) -> bool {
         self.field_manager.is_some() || self.policy.is_some() || !self.reads.is_empty() || factory.records_runs
     }

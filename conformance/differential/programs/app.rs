@@ -55,8 +55,15 @@ pub(crate) fn apps() -> Resource {
 }
 
 /// Another project's kind, like a ServiceMonitor.
+#[derive(Deserialize, Serialize)]
+pub(crate) struct Monitor {
+    metadata: Metadata,
+}
+
+impl_object!(Monitor, Resource::namespaced(&GROUP, "v1", "monitors", "Monitor"));
+
 pub(crate) fn monitors() -> InformerSpec<DynamicObject> {
-    InformerSpec::of(Resource::namespaced(&GROUP, "v1", "monitors", "Monitor")).optional()
+    InformerSpec::of(Monitor::resource()).optional()
 }
 
 pub(crate) fn crd() -> Value {

@@ -1,6 +1,6 @@
 //! Copies all labels of the parent into its children, their selectors and their templates, and optionally its annotations.
 
-use crate::app::{App, claim_templates, crd, monitor, monitors, service, workload};
+use crate::app::{App, Monitor, claim_templates, crd, monitor, monitors, service, workload};
 use informer_tokio::prelude::*;
 use k8s_openapi::api::apps::v1::{Deployment, StatefulSet};
 use k8s_openapi::api::core::v1::Service;
@@ -10,7 +10,7 @@ pub(crate) fn declare(operator: Operator) -> Operator {
     operator.crd(crd()).own_namespace().controller(|apps: Controller<App>| {
         let monitors = apps.related(monitors());
         let apps = apps.manages_kind::<Deployment>().manages_kind::<StatefulSet>().manages_kind::<Service>();
-        apps.manages(&monitors).reconcile(reconcile)
+        apps.manages(&monitors).reconcile(reconcile).may_prune::<Monitor>()
     })
 }
 

@@ -61,7 +61,9 @@ fn operator() -> Operator {
     Operator::new("samplers", "1")
         .crd(crd::<Sampler>(json!({"spec": spec, "status": status})))
         .crd(crd::<Agent>(json!({"spec": any})))
-        .controller(|samplers: Controller<Sampler>| samplers.manages_kind::<Agent>().reconcile(reconcile))
+        .controller(|samplers: Controller<Sampler>| {
+            samplers.manages_kind::<Agent>().reconcile(reconcile).may_prune::<Agent>()
+        })
 }
 
 async fn reconcile(sampler: Obj<Sampler>, cx: Context<Sampler>) -> Result<End, ReconcileError> {

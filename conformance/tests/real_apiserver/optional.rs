@@ -82,6 +82,7 @@ impl Scene {
         let turn = Arc::clone(&reconciling);
         let controller = Controller::new(factory.informer_with(spec(PARENTS))).field_manager("test");
         let controller = controller.manages(&monitors).manages(&factory.informer_with(spec(SECRETS)));
+        let prunable = kind.clone();
         let reconciler = controller.reconcile(move |parent, cx| {
             let _turn = turn.lock().unwrap();
             cx.apply_child(&parent, child(&SECRETS, parent.metadata().label("secret").unwrap()))?;
@@ -91,7 +92,7 @@ impl Scene {
             }
             Ok(End::complete())
         });
-        reconciler.start();
+        reconciler.may_prune_resource(prunable).start();
         let parent = json!({"metadata": {"name": "parent", "labels": {"secret": "first"}}});
         admin.must("POST", &PARENTS.path(Some(&namespace)), &parent.to_string());
         let handle = manager.handle();

@@ -1,11 +1,12 @@
 //! [`Rules`]: how the reconciles of one controller differ from those of another.
 
 use crate::object::{Key, Resource};
-use crate::operator::children::is_built_in_group;
+use crate::operator::children::{Retention, is_built_in_group};
 use crate::time::Duration;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use serde_json::Value;
 
 /// The settings of a `Reconciler`. The adapters' type of that name documents them.
 #[derive(Default)]
@@ -18,6 +19,8 @@ pub struct Policy {
     pub leaves_generation: bool,
     /// The kinds that may be pruned although they hold data.
     pub prunable: Vec<Resource>,
+    /// The kinds that the user has said to hold data. They are not pruned, even if they are `prunable` too.
+    pub data_kinds: Vec<Resource>,
     /// The reconciler goes on after each failed apply, so what it has not stated in other namespaces is unwanted.
     pub prunes_other_namespaces: bool,
     /// After a complete reconcile, the library's own timers start a [`FollowUp`](super::FollowUp).
@@ -34,7 +37,29 @@ pub struct Policy {
 
 impl Policy {
     pub(super) fn may_prune(&self, resource: &Resource) -> bool {
-        self.prunable.iter().any(|allowed| allowed.group == resource.group && allowed.plural == resource.plural)
+        includes(&self.prunable, resource) && !includes(&self.data_kinds, resource)
+    }
+
+    /// True if deleting `child` can delete data, whether or not [`may_prune`](Self::may_prune) allows that.
+    pub(super) fn holds_data(&self, resource: &Resource, child: &Value) -> bool {
+        includes(&self.data_kinds, resource) || Retention::of_child(resource, child) == Retention::HoldsData
+    }
+
+    /// Checks that the user has said whether an unwanted child of this kind may be deleted.
+    ///
+    /// # Errors
+    ///
+    /// If it is a custom kind, of which the library cannot know that. The message says what to declare.
+    pub fn check_children(&self, kind: &Resource) -> Result<(), String> {
+        if is_built_in_group(&kind.group) || includes(&self.prunable, kind) || includes(&self.data_kinds, kind) {
+            return Ok(());
+        }
+        Err(format!(
+            "it manages the custom kind {kind}, and nothing shows whether deleting such a child deletes data. Call \
+             Reconciler::may_prune to delete one that is no longer applied, or Reconciler::holds_data to keep it. For \
+             a DynamicObject, use may_prune_resource or holds_data_resource. If you only set shared fields on that \
+             kind, either will do"
+        ))
     }
 
     /// Notes that the kind of the `parents` is the program's own. A built-in kind never is.
@@ -63,6 +88,10 @@ impl Policy {
     pub fn finalizers(&self) -> impl Iterator<Item = &String> {
         self.finalizer.iter().chain(&self.retired_finalizers)
     }
+}
+
+fn includes(kinds: &[Resource], resource: &Resource) -> bool {
+    kinds.iter().any(|kind| kind.group == resource.group && kind.plural == resource.plural)
 }
 
 /// The rules of one controller.

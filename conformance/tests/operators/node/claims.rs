@@ -3,7 +3,7 @@
 use super::namespace::{Namespace, output, wait_for};
 use super::postgres::{self, IMAGE, NEXT_IMAGE, commit_row, works};
 use crate::one_way::Db;
-use crate::one_way::claims::{commands, engine_crd, engines, owned_by};
+use crate::one_way::claims::{Engine, commands, engine_crd, engines, owned_by};
 use informer_tokio::prelude::*;
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::Secret;
@@ -219,9 +219,9 @@ fn scaling_that_deletes_claims_is_silent() {
 fn database_of_another_operator_is_not_pruned() {
     let namespace = Namespace::new("foreign-claim");
     namespace.apply(engine_crd());
-    let _replica = namespace.run(&namespace.operator("1").controller(engines));
-    namespace.apply_db("shop", json!({"engines": ["orders", "monitor"]}));
-    wait_for("the children", || !namespace.get("engine/monitor").is_null());
+    let _replica = namespace.run(&namespace.operator("1").controller(|dbs| engines(dbs).holds_data::<Engine>()));
+    namespace.apply_db("shop", json!({"engines": ["orders"]}));
+    wait_for("the child", || !namespace.get("engine/orders").is_null());
     let mut set = postgres::stateful_set("orders", IMAGE);
     set["spec"]["persistentVolumeClaimRetentionPolicy"] = json!({"whenDeleted": "Delete"});
     namespace.apply(postgres::password("orders"));

@@ -424,26 +424,3 @@ pub(crate) fn owned_by(engine: &Value, mut object: Value) -> Value {
     object["metadata"]["namespace"] = metadata["namespace"].clone();
     object
 }
-
-#[test]
-fn custom_child_that_owns_volumes_is_pruned_only_if_that_is_allowed() {
-    let site = Site::simulated();
-    site.cluster.apply(&engine_crd().to_string()).unwrap();
-    let running = site.run(&site.operator().controller(engines));
-    site.create("a", json!({"engines": ["claim", "monitor", "set", "stateless"]}));
-    site.cluster.wait_idle(running.factory()).unwrap();
-    let claim = json!({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "data"}});
-    let mut set = stateful_set("set", "v1", "set");
-    set["spec"]["volumeClaimTemplates"] = json!([{"metadata": {"name": "data"}}]);
-    for (engine, object) in [("claim", claim), ("set", set), ("stateless", stateful_set("stateless", "v1", "set"))] {
-        site.cluster.apply(&owned_by(&site.get("engines", engine), object).to_string()).unwrap();
-    }
-    site.edit("a", json!({"engines": []}));
-    site.await_ready("a", "False LeftoverChild: Engine ");
-    assert_eq!(Vec::from_iter(site.list("engines").iter().map(|it| &it["metadata"]["name"])), ["claim", "set"]);
-    running.stop().unwrap();
-
-    let _running = site.run(&site.operator().controller(|dbs| engines(dbs).may_prune::<Engine>()));
-    site.await_ready("a", "True Ready");
-    assert!(site.list("engines").is_empty());
-}

@@ -2,6 +2,7 @@
 
 mod autoscaled;
 mod bounds;
+mod child_kinds;
 pub(crate) mod claims;
 mod copies;
 mod endings;

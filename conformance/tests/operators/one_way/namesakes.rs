@@ -17,19 +17,21 @@ impl_object!(Serving, Resource::namespaced("serving.example.com", "v1", "service
 fn release(site: &Site, image: Option<&'static str>) -> Operator {
     site.operator().controller(move |dbs: Controller<Db>| {
         let dbs = dbs.manages_kind::<Service>().manages_kind::<Serving>().manages_kind::<ConfigMap>();
-        dbs.rollout(Rollout::new(image.unwrap_or("plain"))).reconcile(move |db, cx| async move {
-            cx.apply_child(&db, service("db")).await?;
-            if let Some(image) = image {
-                if db.spec["hasConfig"] == true {
-                    cx.apply_child(&db, config_map("db", image)).await?;
+        dbs.rollout(Rollout::new(image.unwrap_or("plain")))
+            .reconcile(move |db, cx| async move {
+                cx.apply_child(&db, service("db")).await?;
+                if let Some(image) = image {
+                    if db.spec["hasConfig"] == true {
+                        cx.apply_child(&db, config_map("db", image)).await?;
+                    }
+                    let mut serving = service("db");
+                    serving["apiVersion"] = "serving.example.com/v1".into();
+                    serving["spec"] = json!({"image": image});
+                    cx.apply_child(&db, serving).await?;
                 }
-                let mut serving = service("db");
-                serving["apiVersion"] = "serving.example.com/v1".into();
-                serving["spec"] = json!({"image": image});
-                cx.apply_child(&db, serving).await?;
-            }
-            Ok(End::complete())
-        })
+                Ok(End::complete())
+            })
+            .may_prune::<Serving>()
     })
 }
 

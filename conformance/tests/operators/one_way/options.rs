@@ -246,8 +246,11 @@ mod live {
         let server = test_support::http::Endpoint(site.cluster.config());
         until("the schema", || server.ask("GET", "/openapi/v3/apis/options.example.com/v1", "").status == 200);
 
-        let _running =
-            site.run(&site.operator().controller(|dbs| declare(dbs).manages_kind::<Disk>().reconcile(reconcile)));
+        let _running = site.run(
+            &site
+                .operator()
+                .controller(|dbs| declare(dbs).manages_kind::<Disk>().reconcile(reconcile).may_prune::<Disk>()),
+        );
         let uid_after = |spec: Value| {
             let metadata = json!({"name": "data"});
             let disk =

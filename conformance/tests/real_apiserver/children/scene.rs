@@ -281,6 +281,10 @@ impl Scene {
             .may_prune::<PersistentVolumeClaim>()
             .may_prune::<Secret>()
             .may_prune::<StatefulSet>();
+        for kind in self.kinds.iter().filter(|kind| kind.group.contains('.') && kind.kind != "CustomResourceDefinition")
+        {
+            reconciler = reconciler.may_prune_resource(kind.clone());
+        }
         if self.has_cleanup {
             reconciler = reconciler.finalizer("children.test/cleanup", call(clean_up));
         }

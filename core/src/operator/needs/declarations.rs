@@ -82,7 +82,11 @@ impl Needs {
             self.add_on(kind, "", &["get"], &because(Warning, &does));
         }
         for kind in &controller.children {
-            self.add_volume_checks(&controller.name, kind);
+            if is_stateful_set(&kind.resource) {
+                self.add_volume_checks(&controller.name, kind);
+            } else if !is_built_in_group(&kind.resource.group) {
+                self.add_rollback_lists(&controller.name, kind);
+            }
         }
         for kind in &controller.sources {
             self.add_watch(kind, &because(NotReady, &format!("watches {}", kind.resource)));
@@ -135,13 +139,18 @@ impl Needs {
         let declaration = format!("the controller {controller} protects the volumes of its {}", children.resource);
         // As for its writes, an optional kind that is not installed must not stop a release.
         let reason = Reason { severity: if children.is_optional { Warning } else { NotReady }, declaration };
-        let mut add =
-            |resource, verbs| self.add_safety_check(&Need::new(resource, verbs), &children.namespaces, &reason);
-        if is_stateful_set(&children.resource) {
-            add(CLAIMS, &["list", "watch"][..]);
-        } else if !is_built_in_group(&children.resource.group) {
-            add(CLAIMS, &["list"]);
-            add(STATEFUL_SETS, &["list"]);
+        self.add_safety_check(&Need::new(CLAIMS, &["list", "watch"]), &children.namespaces, &reason);
+    }
+
+    /// Before the library's 0.1 deletes a custom child, it lists the volumes that the child may own, and takes a 403 for
+    /// an empty list. Such a replica runs under these roles during an upgrade or a rollback.
+    fn add_rollback_lists(&mut self, controller: &str, children: &KindUse) {
+        for resource in [CLAIMS, STATEFUL_SETS] {
+            let why = format!(
+                "the controller {controller} protects the volumes of its {} after a rollback to informer 0.1",
+                children.resource
+            );
+            self.add_optional(resource, &["list"], children, why);
         }
     }
 

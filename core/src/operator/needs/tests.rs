@@ -111,8 +111,8 @@ fn lists_that_protect_children_are_required() {
     assert_eq!(severity(&needs(&[("batch", "cronjobs"), ("", "secrets")]), "pods", "list"), Some(Severity::NotReady));
 
     let custom = needs(&[("example.org", "databases"), ("", "secrets")]);
-    assert_eq!(severity(&custom, "persistentvolumeclaims", "list"), Some(Severity::NotReady));
-    assert_eq!(severity(&custom, "statefulsets", "list"), Some(Severity::NotReady));
+    assert_eq!(severity(&custom, "persistentvolumeclaims", "list"), Some(Severity::Optional), "for a rollback");
+    assert_eq!(severity(&custom, "statefulsets", "list"), Some(Severity::Optional), "for a rollback");
     assert_eq!(severity(&custom, "pods", "list"), None);
 }
 

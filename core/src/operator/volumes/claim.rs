@@ -3,7 +3,6 @@
 use crate::escape::ShellWord;
 use crate::object::{Key, Resource};
 use crate::operator::field_mask::FieldMask;
-use crate::operator::json::items;
 use crate::operator::view::{ClaimView, WorkloadView};
 use alloc::format;
 use alloc::string::String;
@@ -130,12 +129,4 @@ pub(crate) fn rescue<'a>(claims: impl IntoIterator<Item = &'a (ClaimUse, Claim)>
         ShellWord(pod),
         ShellWord(key.namespace()),
     ))
-}
-
-/// True if the object with this uid owns a claim, or a StatefulSet with claim templates, in a `list` of `resource`.
-pub(crate) fn owns_volumes(uid: &str, resource: &Resource, list: &Value) -> bool {
-    items(&list["items"]).iter().map(WorkloadView).any(|object| {
-        let has_volumes = !is_stateful_set(resource) || object.claim_templates().next().is_some();
-        has_volumes && object.metadata().is_owned_by(uid)
-    })
 }

@@ -11,7 +11,7 @@ mod scale;
 mod tests;
 
 pub use claim::{CLAIMS, Claim, is_stateful_set};
-pub(crate) use claim::{ClaimUse, MAX_CLAIMS, SET_FIELDS, STATEFUL_SETS, SetClaims, owns_volumes, rescue};
+pub(crate) use claim::{ClaimUse, MAX_CLAIMS, SET_FIELDS, STATEFUL_SETS, SetClaims, rescue};
 pub(crate) use generated::{CHECKED, GENERATED, Generated, NewSecret, OUTLIVES, SECRET_FIELDS};
 pub(crate) use record::{ACCEPTED, RECORD_FIELDS, VolumeRecord};
 pub(crate) use scale::cover_claims;

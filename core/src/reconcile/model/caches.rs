@@ -88,12 +88,14 @@ impl Informers {
             owns_condition: true,
             finalizer: setup.has_finalizer.then(|| FINALIZER.into()),
             skips_timer_reconciles: setup.skips_timer_reconciles,
-            prunable: Vec::from_iter(setup.may_prune_databases.then(|| Kind::Database.resource())),
+            prunable: vec![Kind::Engine.resource()],
             prunes_other_namespaces: setup.prunes_other_namespaces,
             retired_finalizers: Vec::from_iter(setup.has_retired_finalizer.then(|| RETIRED_FINALIZER.into())),
             cleanup_deadline: setup.cleanup_deadline,
             ..Policy::default()
         };
+        let declared = if setup.may_prune_databases { &mut policy.prunable } else { &mut policy.data_kinds };
+        declared.push(Kind::Database.resource());
         policy.prunable.extend(setup.may_prune_secrets.then(|| Kind::Secret.resource()));
         let mut rollout = Rollout::new(release.revision);
         if let Some(count) = setup.max_parents {

@@ -90,10 +90,9 @@ fn stuck_pod_stays_while_its_claim_is_being_deleted() {
 }
 
 #[test]
-fn custom_resource_with_volumes_is_pruned_only_if_that_is_allowed() {
+fn custom_resource_is_pruned_only_if_that_is_allowed() {
     let setup = without_rollout(Spec { databases: [true; 3], ..Spec::default() });
-    for (setup, expected) in [(setup, [false, true, true]), (Setup { may_prune_databases: true, ..setup }, [false; 3])]
-    {
+    for (setup, expected) in [(setup, [true; 3]), (Setup { may_prune_databases: true, ..setup }, [false; 3])] {
         let mut world = World::new(0, setup);
         for database in Database::ALL {
             world.happen(ToggleDatabase(database), 0);

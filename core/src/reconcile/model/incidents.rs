@@ -126,12 +126,12 @@ pub(super) const FEATURES: [Incident; 24] = [
 
 /// Those that also need Databases, and a Service with an address.
 const DELETIONS: [Incident; 14] = [
-    ToggleDatabase(Database::Stateless),
-    ToggleDatabase(Database::Stateless),
-    ToggleDatabase(Database::WithClaim),
-    ToggleDatabase(Database::WithClaim),
-    ToggleDatabase(Database::WithStatefulSet),
-    ToggleDatabase(Database::WithStatefulSet),
+    ToggleDatabase(Database::Cache),
+    ToggleDatabase(Database::Cache),
+    ToggleDatabase(Database::Files),
+    ToggleDatabase(Database::Files),
+    ToggleDatabase(Database::Sql),
+    ToggleDatabase(Database::Sql),
     MoveService(1),
     MoveService(2),
     MoveService(3),
@@ -206,7 +206,7 @@ impl World {
         }
     }
 
-    /// Does what `Ready` advises about a password that really is lost, or a leftover Database that really has volumes.
+    /// Does what `Ready` advises about a password that really is lost, or a leftover Database that holds data.
     pub(super) fn follow_advice(&mut self) {
         for index in 0..self.setup.parents {
             let app = self.setup.app(index);

@@ -72,7 +72,7 @@ fn with_deletions(setup: Setup, seed: u64) -> Setup {
     Setup {
         spec: Spec { databases, address: Some(1), ..setup.spec },
         has_databases: true,
-        may_prune_databases: rng.below(5) == 0,
+        may_prune_databases: rng.below(2) == 0,
         prunes_other_namespaces: goes_on && rng.below(2) == 0,
         cleanup_deadline: [None, Some(30), Some(300), Some(300)][rng.below(4) as usize].map(Duration::from_secs),
         has_retired_finalizer: rng.below(3) == 0,

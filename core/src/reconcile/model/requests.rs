@@ -111,8 +111,12 @@ impl World {
                 let objects = match &*resource.plural {
                     "pods" if !self.setup.lists_pods => return Err(403),
                     "pods" => self.list_pods(index(&Key::new("", labels.trim_start_matches("app=")))),
-                    "persistentvolumeclaims" if fields.is_empty() => self.list_volumes(Kind::Claim, namespace),
-                    "statefulsets" => self.list_volumes(Kind::StatefulSet, namespace),
+                    "persistentvolumeclaims" if fields.is_empty() => {
+                        let objects = self.server.objects.iter();
+                        let claims =
+                            objects.filter(|(id, _)| id.kind == Kind::Claim && id.key.namespace() == namespace);
+                        claims.map(|(_, claim)| Value::clone(claim)).collect()
+                    }
                     "persistentvolumeclaims" => {
                         let claim = Id::new(Kind::Claim, namespace, fields.trim_start_matches("metadata.name="));
                         Vec::from_iter(self.server.read(&claim).ok().map(Rc::unwrap_or_clone))

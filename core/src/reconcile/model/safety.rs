@@ -97,7 +97,7 @@ impl World {
                 is_replaced || witness.proves_unwanted(|spec| app.wanted(spec).contains(id)),
                 "safety: {id:?} was deleted without proof"
             );
-            assert!(!self.protects_volumes_of(id), "safety: {name} was deleted with its volumes");
+            assert!(!self.protects_data_of(id), "safety: {name} was deleted with its data");
             self.deletions.services += usize::from(is_replaced);
             self.deletions.databases += usize::from(id.kind == Kind::Database);
             assert!(!self.is_mounted(index, name), "safety: a Pod needs {name}");

@@ -187,24 +187,6 @@ fn forbidden_list_of_pods_keeps_the_secret_in_use() {
 }
 
 #[test]
-fn forbidden_list_of_volumes_keeps_the_database() {
-    for (name, list) in [("files", "/persistentvolumeclaims?"), ("sql", "/statefulsets?"), ("cache", "/statefulsets?")]
-    {
-        let database = Id::new(Kind::Database, HOME, name);
-        let mut world = World::new(0, scripted());
-        world.play([apply(&database)]);
-        world.reject(list, ALWAYS, forbidden());
-        world.play([]);
-        assert!(world.exists(&database));
-        world.assert_ready_says("ReconcileFailed", "does not allow it");
-
-        world.end_rejections();
-        world.run_again();
-        assert_eq!(world.exists(&database), name != "cache");
-    }
-}
-
-#[test]
 fn forbidden_list_of_claims_withholds_the_update_of_a_stateful_set() {
     let with_claims = |secret| {
         let spec = json!({"template": template(secret), "volumeClaimTemplates": [{"metadata": {"name": "data"}}]});

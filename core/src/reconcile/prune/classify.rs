@@ -2,11 +2,8 @@
 
 use super::candidate::PruneCandidate;
 use crate::object::Key;
-use crate::operator::children::Retention;
 use crate::reconcile::children::is_same_resource;
 use crate::reconcile::{ChildRef, Machine};
-use alloc::collections::BTreeSet;
-use alloc::string::String;
 
 /// True if the reconciler wants this object, through any of the informers that hold its resource.
 pub(super) fn is_wanted(machine: &Machine<'_>, kind: usize, key: &Key) -> bool {
@@ -17,14 +14,14 @@ pub(super) fn is_wanted(machine: &Machine<'_>, kind: usize, key: &Key) -> bool {
 
 /// True for configuration that is about to be deleted, and does not count as data.
 pub(super) fn is_replaceable_configuration(machine: &Machine<'_>, candidate: &PruneCandidate) -> bool {
-    candidate.is_deletion() && candidate.is_configuration(machine) && !holds_data(machine, candidate, &BTreeSet::new())
+    candidate.is_deletion() && candidate.is_configuration(machine) && !holds_data(machine, candidate)
 }
 
 /// True if deleting `candidate` may delete data, and `may_prune` does not allow that.
-pub(super) fn holds_data(machine: &Machine<'_>, candidate: &PruneCandidate, volume_owners: &BTreeSet<String>) -> bool {
+pub(super) fn holds_data(machine: &Machine<'_>, candidate: &PruneCandidate) -> bool {
     let resource = machine.caches.resource(&candidate.id);
-    let is_data = Retention::of_child(resource, candidate.stored.object()) == Retention::HoldsData;
-    (is_data || volume_owners.contains(&candidate.uid)) && !machine.rules.policy.may_prune(resource)
+    let policy = &machine.rules.policy;
+    policy.holds_data(resource, candidate.stored.object()) && !policy.may_prune(resource)
 }
 
 /// True if `user` is in the namespace of `configuration`, or is cluster-scoped and so may run Pods anywhere.

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! ReadingSkipped ─► Reading, each undecided one ─► FindingWorkloads ─► AwaitingSlot ─► done, if the parent is being deleted
-//!                                                                         └─► GuardingClaims ─► FindingVolumes ─► ListingPods
+//!                                                                         └─► GuardingClaims ─► ListingPods
 //! ```
 //!
 //! After `Reading`, a decision can only change to `Keep`. The whole pruning fails, before any child is written, if
@@ -16,7 +16,6 @@ use super::partial_failure::keep_after_failure;
 use super::pod_references::KeepPodReferences;
 use super::retention::{keep_data_and_configuration, keep_tolerated_inputs};
 use super::skipped::ReadSkipped;
-use super::volume_owners::FindVolumeOwners;
 use super::workloads::{FindWorkloads, StayingWorkload};
 use crate::operator::children::{ApplyRequest, Stored};
 use crate::operator::rollout::RolloutEvent;
@@ -38,7 +37,6 @@ pub(super) enum Decide {
     FindingWorkloads(FindWorkloads),
     AwaitingSlot(Option<AskRollout>, Vec<StayingWorkload>),
     GuardingClaims(GuardClaims, Vec<StayingWorkload>),
-    FindingVolumes(FindVolumeOwners, Vec<StayingWorkload>),
     ListingPods(KeepPodReferences),
 }
 
@@ -73,11 +71,7 @@ impl Decide {
                 }
                 Decide::GuardingClaims(guard, workloads) => {
                     ready!(guard.advance(machine))?;
-                    Decide::FindingVolumes(FindVolumeOwners::start(machine, candidates), mem::take(workloads))
-                }
-                Decide::FindingVolumes(search, workloads) => {
-                    let volume_owners = ready!(search.advance(machine))?;
-                    keep_data_and_configuration(machine, candidates, workloads, &volume_owners)?;
+                    keep_data_and_configuration(machine, candidates, workloads)?;
                     Decide::ListingPods(KeepPodReferences::start(machine, candidates, mem::take(workloads)))
                 }
                 Decide::ListingPods(references) => return references.advance(machine, candidates),

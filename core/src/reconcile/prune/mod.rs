@@ -23,7 +23,7 @@
 //! | has the option `keep` | `Keep(NotPrunable)`, or `FixOwner` | `Parent::leftover` |
 //! | is another client's copy of a child | `Keep(Copy)` | `Parent::leftover` |
 //! | is being deleted already | `AwaitDeletion` | `Parent::leftover` |
-//! | may hold data, and `may_prune` does not allow its kind | `Keep(HoldsData)` | `retention.rs` |
+//! | holds data by its kind or by `holds_data`, and `may_prune` does not allow it | `Keep(HoldsData)` | `retention.rs` |
 //! | limits the Pods of an unwanted Namespace that still exists | `Keep(NamespaceRemains)` | `namespace_guards.rs` |
 //! | is configuration that only idle workloads require, or that a custom child names | `Keep(UserRemains)` | `workloads.rs` |
 //! | is configuration beside an unwanted workload, or unwanted data that stays | `Keep(UserRemains)` | `retention.rs` |
@@ -62,7 +62,6 @@ mod partial_failure;
 mod pod_references;
 mod retention;
 mod skipped;
-mod volume_owners;
 mod workloads;
 
 pub(super) use partial_failure::{NOT_REACHED_ADVICE, is_partial_failure};

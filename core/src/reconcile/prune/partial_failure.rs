@@ -7,7 +7,7 @@
 use super::candidate::{Candidates, Keep, Part};
 use super::classify::namespace_of;
 use crate::controller::End;
-use crate::operator::children::{Retention, is_workload, may_name};
+use crate::operator::children::{is_workload, may_name};
 use crate::reconcile::{ChildRef, Machine, Reconcile};
 use alloc::collections::BTreeSet;
 use alloc::string::String;
@@ -91,7 +91,7 @@ fn namespaces_with_replacements(machine: &Machine<'_>, candidates: &Candidates) 
     // An unwanted workload or unwanted data may be moving to the namespace of the failure, with all that is beside it.
     for child in candidates.iter().filter(|candidate| candidate.part == Part::Child) {
         let resource = machine.caches.resource(&child.id);
-        if is_workload(resource) || Retention::of_child(resource, child.stored.object()) == Retention::HoldsData {
+        if is_workload(resource) || machine.rules.policy.holds_data(resource, child.stored.object()) {
             namespaces.insert(child.id.key.namespace().into());
         }
     }

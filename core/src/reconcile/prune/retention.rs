@@ -8,8 +8,6 @@ use super::classify::{holds_data, is_replaceable_configuration, may_use};
 use super::workloads::{Dependence, StayingWorkload};
 use crate::operator::children::is_workload;
 use crate::reconcile::{ChildRef, Failure, Machine};
-use alloc::collections::BTreeSet;
-use alloc::string::String;
 use alloc::vec::Vec;
 
 /// Keeps the configuration on which the `workloads` have only a [tolerated](Dependence::Tolerated) dependence, such as
@@ -31,17 +29,14 @@ pub(super) fn keep_tolerated_inputs(
 }
 
 /// Keeps those deletions that could lose data or break a workload.
-///
-/// `volume_owners` are the uids of the custom resources that own a claim, or a StatefulSet with claims.
 pub(super) fn keep_data_and_configuration(
     machine: &mut Machine<'_>,
     candidates: &mut Candidates,
     workloads: &[StayingWorkload],
-    volume_owners: &BTreeSet<String>,
 ) -> Result<(), Failure> {
-    let users = Users { unwanted: unwanted_users(machine, candidates, volume_owners), staying: workloads };
+    let users = Users { unwanted: unwanted_users(machine, candidates), staying: workloads };
     for candidate in candidates.iter_mut().filter(|candidate| candidate.is_deletion()) {
-        if holds_data(machine, candidate, volume_owners) {
+        if holds_data(machine, candidate) {
             candidate.keep(machine, Keep::HoldsData);
         } else if candidate.is_configuration(machine) {
             let Some(why) = users.reason_to_keep(machine, &candidate.id)? else { continue };
@@ -52,13 +47,13 @@ pub(super) fn keep_data_and_configuration(
 }
 
 /// The unwanted workloads that still exist, and the unwanted data that stays, which may need its password.
-fn unwanted_users(machine: &Machine<'_>, candidates: &Candidates, volume_owners: &BTreeSet<String>) -> Vec<ChildRef> {
+fn unwanted_users(machine: &Machine<'_>, candidates: &Candidates) -> Vec<ChildRef> {
     let mut unwanted = Vec::new();
     for candidate in candidates {
         let is_going = matches!(candidate.decision, PruneAction::Delete(_) | PruneAction::AwaitDeletion);
         // A plan deletes nothing, so it would wait for ever for a workload that it prunes.
         let has_pods = is_workload(machine.caches.resource(&candidate.id)) && !machine.run.is_plan();
-        if is_going && (holds_data(machine, candidate, volume_owners) || has_pods) {
+        if is_going && (holds_data(machine, candidate) || has_pods) {
             unwanted.push(candidate.id.clone());
         }
     }

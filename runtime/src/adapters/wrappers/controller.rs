@@ -33,7 +33,8 @@ macro_rules! controller_methods {
                 /// Declares a kind of children for [`apply_child`](crate::ContextExt::apply_child) and for pruning.
                 ///
                 /// It includes [`owns`](Self::owns). It watches the [controller's namespaces](Self::related), and caches the JSON of
-                /// only those objects that can be children. The controller has to end with [`reconcile`](Self::reconcile).
+                /// only those objects that can be children. The controller has to end with [`reconcile`](Self::reconcile). A
+                /// custom kind then needs [`may_prune`](crate::Reconciler::may_prune) or [`holds_data`](crate::Reconciler::holds_data).
                 ///
                 /// See the example on [`Controller`].
                 ///

@@ -228,15 +228,14 @@ macro_rules! __reconciler {
                     self
                 }
 
-                /// Lets a complete reconcile prune this kind, although that can delete data.
+                /// Lets a complete reconcile prune this kind, although that can delete data. Each custom kind that the controller
+                /// manages needs this or [`holds_data`](Self::holds_data).
                 ///
                 /// Otherwise a PersistentVolumeClaim, PersistentVolume, StatefulSet, Namespace, CustomResourceDefinition or
                 /// create-only Secret or ConfigMap that is no longer applied stays, and its parent is not ready until someone deletes it.
-                /// So does a custom resource that owns a claim, or a StatefulSet with claim templates. While a Namespace
-                /// that is no longer applied exists, its NetworkPolicies, ResourceQuotas and LimitRanges stay too.
+                /// While a Namespace that is no longer applied exists, its NetworkPolicies, ResourceQuotas and LimitRanges stay too.
                 ///
-                /// Only the group and plural of `U` count. For a kind that you manage as `DynamicObject`, name it with
-                /// `impl_object!` on a struct that has only `metadata`.
+                /// Only the group and plural of `U` count.
                 ///
                 /// # Children that Pods read
                 ///
@@ -255,10 +254,31 @@ macro_rules! __reconciler {
                 ///
                 /// The parent's workloads include those with `.keep()` or `.outlive_parent()`, and those that were restored
                 /// without an owner. If a workload or its Pods cannot be read, nothing is pruned, and `Ready` says why.
-                pub fn may_prune<U: Object>(mut self) -> Self {
-                    const { assert!(!U::DYNAMIC, "this type has no resource of its own") };
-                    let resource: Resource = U::resource();
+                pub fn may_prune<U: Object>(self) -> Self {
+                    const { assert!(!U::DYNAMIC, "this type has no resource of its own: use may_prune_resource()") };
+                    self.may_prune_resource(U::resource())
+                }
+
+                /// Like [`may_prune`](Self::may_prune), for a kind that you manage as `DynamicObject`.
+                pub fn may_prune_resource(mut self, resource: Resource) -> Self {
                     self.policy.prunable.push(resource);
+                    self
+                }
+
+                /// Keeps the children of this kind that are no longer applied, because each stands for data, such as a database or a
+                /// bucket. The parent is then not ready until someone deletes the child, as for a claim.
+                ///
+                /// It overrides [`may_prune`](Self::may_prune), and works for a built-in kind too. It does not affect shared fields,
+                /// or a child that you [recreate](crate::Child::recreate). The child is still deleted with its parent, unless it has
+                /// [`outlive_parent`](crate::Child::outlive_parent).
+                pub fn holds_data<U: Object>(self) -> Self {
+                    const { assert!(!U::DYNAMIC, "this type has no resource of its own: use holds_data_resource()") };
+                    self.holds_data_resource(U::resource())
+                }
+
+                /// Like [`holds_data`](Self::holds_data), for a kind that you manage as `DynamicObject`.
+                pub fn holds_data_resource(mut self, resource: Resource) -> Self {
+                    self.policy.data_kinds.push(resource);
                     self
                 }
 
@@ -339,6 +359,7 @@ macro_rules! __reconciler {
                 /// An `Operator` panics in the same cases, before it sends a request:
                 ///
                 /// - The parents are of a custom kind, and nothing shows [whose status they have](Self::owns_status).
+                /// - A managed custom kind has neither [`may_prune`](Self::may_prune) nor [`holds_data`](Self::holds_data).
                 pub fn start(self) -> RunningController {
                     let Reconciler { mut controller, policy, functions } = self;
                     controller.builder = __private::with_policy(controller.builder, policy);

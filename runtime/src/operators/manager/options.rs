@@ -140,7 +140,7 @@ impl ManagerOptions {
     /// These verbs only cause a warning at the start, unless they are declared for a direct call:
     ///
     /// - `get` on children and fetched kinds, to read an object that is not cached
-    /// - The writes of an optional kind, and the lists of claims and StatefulSets that precede its pruning
+    /// - The writes of an optional kind
     /// - `patch` on the parent, for the library's records, if the controller has children but no finalizer or rollout
     ///
     /// If a reconcile fails for lack of one, the replica stops being ready until the verb is granted or no parent needs

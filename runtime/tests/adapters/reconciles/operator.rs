@@ -120,7 +120,7 @@ fn misuse_of_children_fails_clearly_and_prunes_nothing() {
                     Ok(End::complete())
                 })
             });
-            let running = reconciler.without_status().start();
+            let running = reconciler.may_prune::<Widget>().without_status().start();
             running.enqueue(Key::new("ns", "w"));
         };
         [controller().field_manager("a"), controller().field_manager("a"), controller()].into_iter().for_each(start);

@@ -62,7 +62,7 @@ fn optional_children_follow_their_crd_under_sharding_and_several_namespaces() {
                     Ok(End::complete())
                 })
             });
-            reconciler.owns_status().start();
+            reconciler.may_prune_resource(MONITORS).owns_status().start();
         };
         manager.sharded(Sharding::new("lock", 2), InformerSpec::new, setup).unwrap();
         let want = |name, map: &str| cluster.put::<Widget>(name, json!({"metadata": {"labels": {"map": map}}}));
@@ -161,7 +161,7 @@ fn optional_kind_that_appears_during_a_reconcile_is_not_pruned() {
                 Ok(End::complete())
             })
         });
-        let running = reconciler.without_status().start();
+        let running = reconciler.may_prune_resource(MONITORS).without_status().start();
         cluster.factory.start();
         until(|| skipped.len() == 1);
         // Another controller with the same field manager stands in for a restored backup.
@@ -174,7 +174,7 @@ fn optional_kind_that_appears_during_a_reconcile_is_not_pruned() {
                 Ok(End::complete())
             })
         });
-        reconciler.without_status().start();
+        reconciler.may_prune_resource(MONITORS).without_status().start();
         other.start();
         until(|| informer.is_installed() && informer.lister().len() == 1);
         resume.store(true, SeqCst);

@@ -65,7 +65,7 @@ pub(super) fn check(cluster: &Cluster) {
         cx.report(&parent, |status: &mut Fields| *status = serde_json::from_value(fields).unwrap())?;
         Ok(End::complete())
     });
-    reconciler.without_status().start();
+    reconciler.may_prune_resource(PARTS).without_status().start();
     let problems = |spec: Value| {
         cluster.apply(&part("parent", spec).to_string()).unwrap();
         cluster.wait_idle(&factory).unwrap().problems

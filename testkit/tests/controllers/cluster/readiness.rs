@@ -65,7 +65,7 @@ fn start_on(factory: Factory) -> (Factory, Reasons) {
         log.lock().unwrap().push(cx.readiness()?.reason().into());
         Ok(End::complete())
     });
-    reconciler.owns_status().start();
+    reconciler.may_prune_resource(THINGS).owns_status().start();
     (factory, reasons)
 }
 

@@ -5,6 +5,7 @@ use super::*;
 use informer_blocking::Child;
 
 const SETS: Resource = Resource::namespaced("apps", "v1", "statefulsets", "StatefulSet");
+const MONITORS: Resource = Resource::namespaced("example.com", "v1", "monitors", "Monitor");
 const JOBS: Resource = Resource::namespaced("batch", "v1", "jobs", "Job");
 
 /// A controller that manages `kinds`, which need not be installed. It is complete if `reconcile` succeeds.
@@ -26,7 +27,7 @@ fn managing(
             reconcile(&cx, &site, site.parse::<Value>()?["spec"].take())?;
             Ok(End::complete())
         });
-        Ok(reconciler.owns_status().start())
+        Ok(reconciler.may_prune_resource(MONITORS).owns_status().start())
     });
     explorer.manifest(CRD)
 }
@@ -79,7 +80,6 @@ fn the_staged_rollout_of_the_upgrades_page_passes() {
 #[test]
 #[ignore = "heavy"]
 fn heavy_optional_kind_of_its_page_passes() {
-    const MONITORS: Resource = Resource::namespaced("example.com", "v1", "monitors", "Monitor");
     let explorer = managing(vec![MONITORS], None, |cx, site, spec| {
         match cx.apply_child(site, object(MONITORS, "a", json!({"spec": spec}))) {
             Err(error) if error.is_not_installed() => {}

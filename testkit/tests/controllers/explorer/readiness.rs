@@ -21,7 +21,7 @@ fn settling_and_status_less_children_are_clean() {
             cx.apply_child(&site, Child::new(object(NOTES, "a", json!({}))))?;
             Ok(End::complete())
         });
-        Ok(reconciler.owns_status().start())
+        Ok(reconciler.may_prune_resource(THINGS).may_prune_resource(NOTES).owns_status().start())
     });
     let ready = json!({"status": {"conditions": [{"type": "Ready", "status": "True"}]}});
     let is_ready =

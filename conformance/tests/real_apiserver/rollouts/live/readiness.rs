@@ -156,7 +156,7 @@ impl Family {
             reasons.lock().unwrap().push((json["metadata"]["generation"].as_i64().unwrap(), readiness.reason().into()));
             Ok(End::complete())
         });
-        reconciler.owns_status().start();
+        reconciler.may_prune_resource(self.kind.clone()).owns_status().start();
         factory.start();
         factory
     }

@@ -130,12 +130,16 @@ fn cache_without_managed_fields_is_refused() {
 fn fields_on_the_parent_need_no_finalizer_and_random_ones_stop() {
     let site = Site::live("sharing-itself");
     let _running = site.run(&site.operator().controller(|dbs: Controller<Db>| {
-        dbs.only(|db| db.spec["out"] != true).manages_kind::<Db>().reconcile(|db, cx| async move {
-            let spec = json!({"now": format!("{:?}", Instant::now())});
-            let fields = json!({"apiVersion": "example.com/v1", "kind": "Db", "metadata": {"name": "a"}, "spec": spec});
-            cx.apply_child(&db, Child::new(fields).shared()).await?;
-            Ok(End::complete())
-        })
+        dbs.only(|db| db.spec["out"] != true)
+            .manages_kind::<Db>()
+            .reconcile(|db, cx| async move {
+                let spec = json!({"now": format!("{:?}", Instant::now())});
+                let fields =
+                    json!({"apiVersion": "example.com/v1", "kind": "Db", "metadata": {"name": "a"}, "spec": spec});
+                cx.apply_child(&db, Child::new(fields).shared()).await?;
+                Ok(End::complete())
+            })
+            .holds_data::<Db>()
     }));
     site.create("a", json!({"size": 1}));
     site.await_ready("a", "each reconcile gives it other contents");

@@ -60,7 +60,9 @@ impl Engines {
                     Ok(End::complete())
                 }
             });
-            reconciler.finalizer("example.com/fields", |_, _| async { Ok(End::complete()) })
+            reconciler
+                .may_prune_resource(resource.clone())
+                .finalizer("example.com/fields", |_, _| async { Ok(End::complete()) })
         }))
     }
 

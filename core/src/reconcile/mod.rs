@@ -72,6 +72,7 @@ mod unsaved;
 mod unsaved_report;
 mod volumes;
 mod warnings;
+mod writer;
 
 pub use crate::operator::pods::{EventTicket, EventTurns, PODS, Pace, Permit, SharedPace};
 pub use crate::operator::volumes::{CLAIMS, Claim, is_stateful_set};
@@ -96,3 +97,4 @@ pub use share::ShareFields;
 pub use state::Reconcile;
 pub use status_writers::{has_foreign_ready, has_own_status};
 pub use unhealthy::{FalseCondition, UnhealthyGroup, UnhealthyParents};
+pub use writer::Writer;

@@ -17,6 +17,8 @@ pub struct Policy {
     pub owns_condition: bool,
     /// `status.observedGeneration` is another controller's.
     pub leaves_generation: bool,
+    /// The controller has `Controller::only`.
+    pub has_only: bool,
     /// The kinds that may be pruned although they hold data.
     pub prunable: Vec<Resource>,
     /// The kinds that the user has said to hold data. They are not pruned, even if they are `prunable` too.

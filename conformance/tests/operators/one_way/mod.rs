@@ -31,6 +31,7 @@ mod refusals;
 mod requests;
 mod restores;
 mod retention;
+mod rivals;
 mod rollbacks;
 mod runtimes;
 mod shapes;

@@ -146,6 +146,13 @@ impl Notes {
         parsed
     }
 
+    /// Ignores the notes about other kinds than the managed ones. They may be those of a second controller with the
+    /// same field manager.
+    pub fn retain_kinds(&mut self, is_managed: &dyn Fn(&str) -> bool) {
+        let is_ours = |text: &str| noted_child(text).and_then(|it| it.split('/').next()).is_some_and(is_managed);
+        self.notes.retain(|_, (_, text)| is_ours(text));
+    }
+
     /// The note in the annotation of this name.
     pub(super) fn named(&self, name: &str) -> Option<&Note> {
         self.notes.get(name).map(|(note, _)| note)

@@ -343,10 +343,29 @@ macro_rules! controller_methods {
             impl<T: Object> Controller<T> {
                 /// Sets the name under which this controller writes, in at most 121 characters. Children and status require it.
                 ///
-                /// It identifies the controller's fields and children, so keep it across releases, and give every other
-                /// controller of the same objects another one.
+                /// It identifies the controller's fields and children, so keep it across releases.
                 ///
                 /// See the example on [`Controller`].
+                ///
+                /// # Two controllers of one kind
+                ///
+                /// The second [`Reconciler`](crate::Reconciler) of a factory panics when it starts, and a sharded one fails its
+                /// manager, if the two share any of these:
+                ///
+                /// - The field manager and a kind of children. Each would prune the other's.
+                /// - The field manager and the type of `Ready`, unless each has `only` or a `filter`.
+                /// - A finalizer, unless each has a `filter`.
+                ///
+                /// They may share all of them if their namespaces or selectors exclude each other, as `class=a` and `class=b` do.
+                ///
+                /// # Renaming
+                ///
+                /// Rename the controller that has no children, or else the one without shared fields and Jobs that run once.
+                /// Shared fields stay with the old name, and a Job that is gone runs again.
+                ///
+                /// For one release, apply the renamed controller's children with [`Child::adopt`](crate::Child::adopt), and keep
+                /// applying all of them. They keep their uids and data. Until a child is adopted, the controller with the old name
+                /// takes it for its own: it prunes the child if it manages that kind, unless the child holds data or is kept.
                 #[doc(alias = "FieldOwner")]
                 #[must_use]
                 pub fn field_manager(mut self, name: &str) -> Self {

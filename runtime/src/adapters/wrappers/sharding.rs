@@ -19,7 +19,8 @@ macro_rules! manager_sharding {
             /// requests starts with the first shard, so request it before `run` to keep it warm. Those of `manages_kind`,
             /// `fetches` and `related` also start with the first shard, and then keep running.
             /// With [`check_needs`](ManagerOptions::check_needs), `setup` is also called once before the start, with a client that has
-            /// no server, and that controller never runs.
+            /// no server, and that controller never runs. So it is if the manager has another controller of the same resource, to
+            /// compare their [field managers](crate::Controller::field_manager).
             /// Shards run on every replica, regardless of leader election. `docs/sharding.md` is the guide.
             ///
             /// - Keys of other shards are dropped, whether a child, a retry or `enqueue` produced them.

@@ -268,6 +268,7 @@ impl<T: Object> ControllerBuilder<T> {
             self = self.watches_when(&primary, flips, itself());
         }
 
+        policy.has_only = self.only.is_some();
         policy.owns_condition |= self.settings.has_own_kind;
         if has_parent_status(probe::<T>) {
             policy.claim_status(self.primary.resource());

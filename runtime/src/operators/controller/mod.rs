@@ -29,6 +29,7 @@ mod reconcile;
 pub(crate) mod reconciler;
 pub(crate) mod related;
 mod relists;
+pub(crate) mod rivals;
 pub(crate) mod rollout;
 mod running;
 #[cfg(all(test, shuttle))]

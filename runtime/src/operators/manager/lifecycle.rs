@@ -11,6 +11,7 @@ pub(crate) mod exploration;
 mod namespaces;
 pub(crate) mod needs;
 mod plan;
+mod rivals;
 mod shutdown;
 mod term;
 

@@ -67,11 +67,22 @@ pub(crate) type Membership<T> = Arc<dyn Fn(&Obj<T>) -> bool + Send + Sync>;
 
 /// A parent of any type.
 pub(crate) trait Describe: Send + Sync {
-    fn describe(&self, run: &RunState, manager: &Arc<str>) -> Result<Arc<Parent>, OwnerError>;
+    /// `is_managed` is true for the `kind` of each kind of children.
+    fn describe(
+        &self,
+        run: &RunState,
+        manager: &Arc<str>,
+        is_managed: &dyn Fn(&str) -> bool,
+    ) -> Result<Arc<Parent>, OwnerError>;
 }
 
 impl<T: Object> Describe for Obj<T> {
-    fn describe(&self, run: &RunState, manager: &Arc<str>) -> Result<Arc<Parent>, OwnerError> {
+    fn describe(
+        &self,
+        run: &RunState,
+        manager: &Arc<str>,
+        is_managed: &dyn Fn(&str) -> bool,
+    ) -> Result<Arc<Parent>, OwnerError> {
         let mut described = run.described.lock();
         if let Some((version, parent)) = &*described
             && self.version() == *version
@@ -79,7 +90,9 @@ impl<T: Object> Describe for Obj<T> {
         {
             return Ok(Arc::clone(parent));
         }
-        let parent = Arc::new(Parent::new(self, Arc::clone(manager))?);
+        let mut parent = Parent::new(self, Arc::clone(manager))?;
+        parent.notes.retain_kinds(is_managed);
+        let parent = Arc::new(parent);
         *described = Some((self.version().to_version(), Arc::clone(&parent)));
         Ok(parent)
     }

@@ -35,10 +35,8 @@ impl Session {
             return Err(refused("the controller has stopped, or was not started with Controller::reconcile"));
         };
         let manager = state.field_manager.clone().ok_or_else(|| refused("call Controller::field_manager"))?;
-        if state.is_duplicate {
-            return Err(refused("another controller of the same informer has the same field manager"));
-        }
-        let parent = parent.describe(run, &manager).map_err(|error| refused(&error.to_string()))?;
+        let is_managed = |kind: &str| state.kinds.iter().any(|it| it.resource.kind == kind);
+        let parent = parent.describe(run, &manager, &is_managed).map_err(|error| refused(&error.to_string()))?;
         Ok(Session { state, parent, run: Arc::clone(run), client })
     }
 

@@ -31,8 +31,6 @@ pub(crate) struct OperatorState {
     /// The cache of the parents.
     pub(crate) primary: Weak<dyn AnyCache>,
     pub(crate) field_manager: Option<Arc<str>>,
-    /// An earlier controller of the same informer has the same field manager.
-    pub(crate) is_duplicate: bool,
     /// The `reportingController` of its Events.
     pub(crate) event_source: Arc<str>,
     /// The client's default namespace, for an Event that the parent's no longer accepts.

@@ -60,6 +60,8 @@ pub(crate) struct ShardStatus {
 }
 
 pub(crate) struct ShardGroup {
+    /// The resource of the parents.
+    resource: Resource,
     host: Box<dyn ShardHost>,
     poller: Arc<LeasePoller>,
     has_spawned_poller: bool,
@@ -108,6 +110,7 @@ impl ShardGroup {
         }
         let assignment = Assignment::new(group.name(), by, shards, &identity);
         Ok(ShardGroup {
+            resource: resource.clone(),
             host,
             poller: Arc::new(LeasePoller::new(group, timing, assignment, factory)?),
             has_spawned_poller: false,
@@ -125,6 +128,10 @@ impl ShardGroup {
 
     pub(crate) fn key(&self) -> &Key {
         &self.poller.group
+    }
+
+    pub(crate) fn resource(&self) -> &Resource {
+        &self.resource
     }
 
     /// Starts and stops shards to match the assignment. Call it whenever the manager's `factory` signals a change.
@@ -238,20 +245,25 @@ impl ShardGroup {
         }
     }
 
-    /// What the Leases and the controller of a shard need. The controller is set up on a factory that has no server.
+    /// What the Leases and the controller of a shard need.
     pub(crate) fn declare(&self, manager: &FactoryCore) -> Needs {
-        let namespace = &manager.config().namespace;
-        let mut needs = Needs::new(namespace);
+        let mut needs = Needs::new(&manager.config().namespace);
         needs.add_shards(self.key());
-        let config = Config::for_declarations(namespace);
+        self.inspect_declaration(manager, |factory| factory.add_needs(&mut needs));
+        needs
+    }
+
+    /// Sets the controller up on a factory that has no server, and passes that to `inspect`.
+    pub(crate) fn inspect_declaration<R>(&self, manager: &FactoryCore, inspect: impl FnOnce(&FactoryCore) -> R) -> R {
+        let config = Config::for_declarations(&manager.config().namespace);
         let options = FactoryOptions { defaults: manager.shared().defaults.clone(), ..FactoryOptions::default() };
         // It takes the place of the manager's factory, and gets the informers that all shards share.
         let shared = FactoryCore::new(config.clone(), options.clone());
         let factory = ShardSetup::run(|| self.host.declare_shard(config, shared.adopt_as_shard(options)));
-        factory.core().add_needs(&mut needs);
+        let result = inspect(factory.core());
         factory.request_stop();
         shared.request_stop();
-        needs
+        result
     }
 
     /// Starts every shard without a Lease, for a plan. The caller stops them.

@@ -123,7 +123,7 @@ fn misuse_of_children_fails_clearly_and_prunes_nothing() {
             let running = reconciler.may_prune::<Widget>().without_status().start();
             running.enqueue(Key::new("ns", "w"));
         };
-        [controller().field_manager("a"), controller().field_manager("a"), controller()].into_iter().for_each(start);
+        [controller().field_manager("a"), controller()].into_iter().for_each(start);
         cluster.factory.start();
         let causes = [
             "invalid child",
@@ -131,7 +131,6 @@ fn misuse_of_children_fails_clearly_and_prunes_nothing() {
             "is not being deleted",
             "Controller::reads",
             "with other contents",
-            "the same field manager",
             "call Controller::field_manager",
         ];
         until(|| causes.iter().all(|cause| cluster.reported(cause) > 0));

@@ -15,6 +15,7 @@ use crate::operators::controller::every_replica::EveryReplica;
 use crate::operators::controller::needs::Declared;
 use crate::operators::controller::related::Related;
 use crate::operators::controller::relists::Relists;
+use crate::operators::controller::rivals::refuse_rival;
 use crate::operators::controller::running::{ControllerCore, Selection};
 use crate::operators::controller::shared::ControllerShared;
 use crate::operators::controller::source::{self, Attached};
@@ -251,6 +252,9 @@ impl Settings {
 
         // This takes the policy, the field manager, the kinds and the reads out of `self`.
         let operator = self.take_operator_state(factory, &parent_cache, fleet, &event_source);
+        if let Some(operator) = &operator {
+            refuse_rival(factory, &self.name, operator);
+        }
         let shared = self.shared(factory, resource, operator.as_ref(), event_source);
 
         let mut sources = std::mem::take(&mut self.sources);
@@ -391,7 +395,6 @@ impl Settings {
             kind.claims = watch_claims(factory, &kind.cache);
         }
         Some(Arc::new(OperatorState {
-            is_duplicate: self.is_duplicate(factory, primary),
             primary: Arc::downgrade(primary),
             field_manager: self.field_manager.take(),
             abandoned_cleanups: AtomicU64::new(0),
@@ -410,13 +413,6 @@ impl Settings {
             records: Mutex::default(),
             former_parents: Mutex::default(),
         }))
-    }
-
-    /// True if a running controller has the same informer and field manager. They would prune each other's children.
-    fn is_duplicate(&self, factory: &FactoryCore, primary: &Arc<dyn AnyCache>) -> bool {
-        let running = factory.controllers().into_iter().filter(|other| !other.is_stopping());
-        let mut others = running.filter_map(|other| other.shared.operator.upgrade());
-        others.any(|other| other.primary.ptr_eq(&Arc::downgrade(primary)) && other.field_manager == self.field_manager)
     }
 }
 

@@ -22,6 +22,7 @@ impl ManagerCore {
 
     /// Runs the declarations of the sharded controllers, and returns all needs. It sends no request.
     pub(crate) fn declare_needs(&mut self) -> Result<Needs, ManagerError> {
+        self.refuse_rival_shards()?;
         for group in &self.groups {
             let declared = group.declare(self.handle.factory());
             self.handle.0.needs_outside_factory.lock().extend(&declared);
@@ -38,10 +39,10 @@ impl ManagerCore {
         self.groups.iter().map(|group| group.key().namespace()).chain(election).collect()
     }
 
-    /// Starts the checks of a run, if they are on.
+    /// Starts the checks of a run, if they are on. Conflicting controllers are refused either way.
     pub(super) fn start_checks(&mut self) -> Result<(), ManagerError> {
         if !self.handle.0.checks_needs || self.planning.is_some() {
-            return Ok(());
+            return self.refuse_rival_shards();
         }
         let needs = self.declare_needs()?;
         self.handle.0.hooks.audit.start(needs);
@@ -60,7 +61,7 @@ impl ManagerCore {
     /// Makes a plan incomplete for each unmet need, if the checks are on. Returns false if the plan cannot go on.
     pub(super) async fn check_for_plan(&mut self, host: &Arc<dyn Host>, log: &PlanLog) -> Result<bool, ManagerError> {
         if !self.handle.0.checks_needs {
-            return Ok(true);
+            return self.refuse_rival_shards().map(|()| true);
         }
         let mut needs = self.declare_needs()?;
         // A plan takes no Lease, so the account of a planner need not be allowed to.

@@ -7,6 +7,7 @@ pub(crate) mod api_versions;
 pub(crate) mod children;
 pub(crate) mod field_mask;
 mod fieldset;
+pub(crate) mod installation;
 pub(crate) mod json;
 pub(crate) mod needs;
 mod openapi;

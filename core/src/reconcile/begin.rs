@@ -1,8 +1,9 @@
 //! [`Begin`]: what precedes the user's function.
 //!
 //! ```text
-//! SavingReport ─► Rereading ─┬─► ReadingSchemas ─► AddingFinalizer ─► RetiringFinalizers ─► ReadingNotes ─► RewritingNotes
-//!                            └─ the parent is leaving ─► FindingFinalizers ─► ReportingFinalizers
+//! SavingReport ─► Rereading ─┬─► ReadingSchemas ─► RecordingInstallation ─► AddingFinalizer ─► RetiringFinalizers
+//!                            │                                               ─► ReadingNotes ─► RewritingNotes
+//!                            └─ the parent is leaving ─► FindingFinalizers ─► ReportingFinalizers or WarningOfDeletion
 //! ```
 //!
 //! Each state sends a request only if one is needed. A parent is *leaving* if it is being deleted, or if
@@ -10,7 +11,8 @@
 
 use super::caches::Cached;
 use super::failure::{ErrorClass, Failure};
-use super::io::{Notice, Request, dynamic};
+use super::installation::{hanging_deletion, is_left_to_other, recording};
+use super::io::{Limitation, Notice, Request, dynamic};
 use super::machine::{Machine, Procedure, StepResult};
 use super::report::WriteReport;
 use super::rollout::creation_note;
@@ -62,6 +64,7 @@ enum State<'a> {
     /// The parent is read, because the cache may lack some of its status.
     Rereading,
     ReadingSchemas,
+    RecordingInstallation,
     AddingFinalizer {
         has_note: bool,
     },
@@ -73,6 +76,8 @@ enum State<'a> {
     FindingFinalizers,
     /// `Ready` is written, to name the finalizers of others.
     ReportingFinalizers(Box<WriteReport<'a>>),
+    /// An Event says that a deleted parent waits for another installation.
+    WarningOfDeletion,
     Done,
 }
 
@@ -120,6 +125,9 @@ impl<'a> Begin<'a> {
             // After a restart, a child without a status would otherwise not be ready until it is applied.
             return machine.read_schemas(|_, kind| !kind.is_absent(), State::ReadingSchemas);
         }
+        if is_left_to_other(machine, self.cached) {
+            return leave_to_other_installation(machine, self.cached);
+        }
 
         machine.memory.created.observe(machine.parent);
         if self.may_need_cleanup(machine) && !machine.run.is_plan() {
@@ -143,6 +151,9 @@ impl<'a> Begin<'a> {
     /// Makes this the run of a cleanup, if the parent on the server has one of the controller's finalizers, or if it
     /// [owes a cleanup](owes_cleanup) without one.
     fn finalizers_found(&mut self, machine: &mut Machine<'_>, live: Obj<DynamicObject>) -> State<'a> {
+        if is_left_to_other(machine, &live) {
+            return leave_to_other_installation(machine, &live);
+        }
         let present = Cached::finalizers(&live);
         if machine.rules.policy.finalizers().any(|own| present.contains(&own.as_str())) {
             // From now on, removing the finalizer by hand means to skip the cleanup.
@@ -169,6 +180,18 @@ impl<'a> Begin<'a> {
         let message = format!("it is being deleted, and waits for the finalizer {}", others.join(" and "));
         let ready = Readiness::in_progress("Terminating", message).into();
         State::ReportingFinalizers(WriteReport::new(self.cached, StatusReport::default(), Some(ready)))
+    }
+
+    /// Records the installation. That precedes the finalizer, for which another installation would run its cleanup.
+    fn record_installation(&mut self, machine: &mut Machine<'_>) -> Result<State<'a>, Failure> {
+        let parent: &dyn Cached = match &self.newer {
+            Some(newer) => newer,
+            None => self.cached,
+        };
+        match recording(machine, parent) {
+            Some(request) => Ok(machine.send(request, State::RecordingInstallation)),
+            None => self.add_finalizer(machine, true),
+        }
     }
 
     /// Adds the finalizer if it is missing. With `may_note`, the same write stores the creation note of a new parent.
@@ -251,6 +274,16 @@ impl Procedure for Begin<'_> {
                 }
                 State::ReadingSchemas => {
                     ready!(machine.completion())?;
+                    self.record_installation(machine)?
+                }
+                State::RecordingInstallation => {
+                    match ready!(machine.response()) {
+                        // The parent may be someone else's object, which a role or a policy protects.
+                        Err(failure) if failure.is_forbidden() || failure.is(ErrorClass::Rejected) => {
+                            report_missing_record(machine, &failure);
+                        }
+                        response => self.newer = Some(dynamic(&response?, &machine.rules.parents)?),
+                    }
                     self.add_finalizer(machine, true)?
                 }
                 &mut State::AddingFinalizer { has_note } => match ready!(machine.response()) {
@@ -281,6 +314,7 @@ impl Procedure for Begin<'_> {
                     None => self.report_finalizers(machine, &[]),
                 },
                 State::ReportingFinalizers(write) => ready!(write.advance(machine)).map(|_| State::Done)?,
+                State::WarningOfDeletion => ready!(machine.completion()).map(|()| State::Done)?,
                 State::Done => return Poll::Ready(self.finish(machine)),
             };
         }
@@ -293,6 +327,28 @@ fn is_outdated_canary(machine: &Machine<'_>, cached: &dyn Cached) -> bool {
     cached.label(ROLLOUT_ANNOTATION) == Some(CANARY)
         && !machine.is_parent_leaving()
         && !fleet.state(&machine.parent.key).is_some_and(|state| fleet.rules().has_completed(&state))
+}
+
+/// Ends without a teardown, because the deselected `parent` records another installation.
+fn leave_to_other_installation<'a>(machine: &mut Machine<'_>, parent: &dyn Cached) -> State<'a> {
+    machine.run.leave_to_other_installation();
+    machine.memory.rely_on_finalizer();
+    machine.memory.cancel_cleanup();
+    // The other installation keeps the notes, and may remove one.
+    machine.memory.created.retain(|_| false);
+    match hanging_deletion(machine, parent) {
+        Some(message) => machine.warn("OtherInstallation", message, State::WarningOfDeletion),
+        None => State::Done,
+    }
+}
+
+fn report_missing_record(machine: &mut Machine<'_>, failure: &Failure) {
+    let message = format!(
+        "{} {}: cannot record this installation, so another one with other members would tear the parent down: {failure}. \
+         This is reported once",
+        machine.rules.parents, machine.parent.key
+    );
+    machine.notify(Notice::Limited(Limitation::UnrecordedInstallation, message));
 }
 
 /// An edit can select a parent again, and a restore of etcd can undo its deletion.

@@ -221,6 +221,7 @@ pub trait Cached: Send + Sync {
     fn has_controller(&self) -> bool;
     fn finalizers(&self) -> Vec<&str>;
     fn label(&self, name: &str) -> Option<&str>;
+    fn annotation(&self, name: &str) -> Option<&str>;
     /// The fields of `mask`, which must include a part of the metadata, and the uid and version.
     fn masked(&self, mask: FieldMask) -> Result<Value, Failure>;
 
@@ -244,6 +245,10 @@ impl<K: Object + Serialize> Cached for Obj<K> {
 
     fn label(&self, name: &str) -> Option<&str> {
         self.metadata().label(name)
+    }
+
+    fn annotation(&self, name: &str) -> Option<&str> {
+        self.metadata().annotation(name)
     }
 
     fn masked(&self, mask: FieldMask) -> Result<Value, Failure> {

@@ -6,11 +6,13 @@
 //! otherwise ────────────────────────────────────────────────────┴─► RunsAgain
 //! ```
 //!
-//! If tearing down fails, the cleanup has failed, so the deadline is checked a second time.
+//! If tearing down fails, the cleanup has failed, so the deadline is checked a second time. `ConfirmingInstallation`
+//! precedes the removal from a deselected parent, because another installation may have taken it over meanwhile.
 
 use super::after_cleanup::after_cleanup;
 use super::conclusion::add_failure;
 use super::failure::Failure;
+use super::installation::{is_taken_over, obeyed_installation};
 use super::io::{Notice, Request};
 use super::machine::{Machine, Procedure, StepResult};
 use super::prune::Prune;
@@ -30,6 +32,7 @@ enum State {
     TearingDown(Box<Prune>),
     /// Records an Event that the cleanup was abandoned.
     Warning,
+    ConfirmingInstallation,
     RemovingFinalizers,
     /// The finalizers stay.
     RunsAgain,
@@ -72,7 +75,11 @@ impl EndCleanup {
                     }
                     self.after_tearing_down(machine, conclusion)?
                 }
-                State::Warning => ready!(machine.completion()).map(|()| self.remove_finalizers(machine))?,
+                State::Warning => ready!(machine.completion()).map(|()| self.confirm_installation(machine))?,
+                State::ConfirmingInstallation => match ready!(machine.stored_parent())? {
+                    Some(live) if is_taken_over(machine, &live) => State::RunsAgain,
+                    Some(_) | None => self.remove_finalizers(machine),
+                },
                 State::RemovingFinalizers => {
                     let removal = ready!(machine.completion());
                     let goes = removal.is_ok() && machine.parent.is_terminating;
@@ -86,7 +93,7 @@ impl EndCleanup {
 
     fn after_tearing_down(&self, machine: &mut Machine<'_>, conclusion: &Conclusion) -> Result<State, Failure> {
         Ok(match after_cleanup(conclusion, &self.parent, machine)? {
-            AfterCleanup::RemoveFinalizer => self.remove_finalizers(machine),
+            AfterCleanup::RemoveFinalizer => self.confirm_installation(machine),
             AfterCleanup::GiveUp(message) => {
                 machine.notify(Notice::CleanupAbandoned);
                 let warning = Request::Warn { reason: "CleanupAbandoned".into(), action: "Cleanup", message };
@@ -97,6 +104,14 @@ impl EndCleanup {
                 State::RunsAgain
             }
         })
+    }
+
+    fn confirm_installation(&self, machine: &mut Machine<'_>) -> State {
+        if obeyed_installation(machine).is_some() && !machine.parent.is_terminating {
+            machine.send(Request::GetParent, State::ConfirmingInstallation)
+        } else {
+            self.remove_finalizers(machine)
+        }
     }
 
     fn remove_finalizers(&self, machine: &mut Machine<'_>) -> State {

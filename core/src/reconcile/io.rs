@@ -126,6 +126,8 @@ pub enum Limitation {
     UnchangedRevision,
     /// The server rejects the migration of `managedFields`.
     Migration,
+    /// The server rejects the record of the installation on a parent.
+    UnrecordedInstallation,
     /// The cache of this kind has no owner references.
     HiddenOwners(usize),
 }

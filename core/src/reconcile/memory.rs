@@ -8,6 +8,7 @@ use crate::controller::Verdict;
 use crate::controller::outcome::describe_failure;
 use crate::object::{KeyRef, Uid};
 use crate::operator::children::{ChildMemory, Churn, CreatedChildren, Parent};
+use crate::operator::installation::RecordWrites;
 use crate::operator::pods::Inquiry;
 use crate::operator::status::{ProgressDelay, StatusFight};
 use crate::time::{Duration, Time};
@@ -33,6 +34,8 @@ pub struct ParentMemory {
     pub(super) progress: ProgressDelay,
     /// The recent warning Events, which are not repeated.
     pub(super) warnings: Warnings,
+    /// Set once the parent has lacked the record of this installation.
+    pub(super) record_writes: Option<Box<RecordWrites>>,
     late_call: Option<Box<LateCall>>,
     retry: Retry,
     is_in_rollout: bool,

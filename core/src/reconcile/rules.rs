@@ -2,6 +2,7 @@
 
 use crate::object::{Key, Resource};
 use crate::operator::children::{Retention, is_built_in_group};
+use crate::operator::installation::Installation;
 use crate::time::Duration;
 use alloc::format;
 use alloc::string::String;
@@ -86,6 +87,11 @@ impl Policy {
         ))
     }
 
+    /// True if a parent that `Controller::only` rejects can have something to lose.
+    pub fn tears_down(&self, has_children: bool) -> bool {
+        self.has_only && (has_children || self.finalizers().next().is_some())
+    }
+
     /// The controller's finalizers, current and retired.
     pub fn finalizers(&self) -> impl Iterator<Item = &String> {
         self.finalizer.iter().chain(&self.retired_finalizers)
@@ -107,12 +113,20 @@ pub struct Rules {
     pub policy: Policy,
     /// The Lease that distinguishes this installation of the operator from another.
     pub lease: Option<Key>,
+    /// Set if the controller records its installation on its parents.
+    pub installation: Option<Installation>,
 }
 
 impl Rules {
     /// The rules of a `Reconciler`, or without a `policy` those of a controller that reconciles by key.
     pub fn new(parents: Resource, policy: Option<Policy>) -> Self {
-        Rules { parents, has_reconciler: policy.is_some(), policy: policy.unwrap_or_default(), lease: None }
+        Rules {
+            parents,
+            has_reconciler: policy.is_some(),
+            policy: policy.unwrap_or_default(),
+            lease: None,
+            installation: None,
+        }
     }
 
     /// True if a write of `Ready` also sets `status.observedGeneration`.

@@ -213,6 +213,11 @@ impl Reconcile {
         self.task = Task::Nothing;
     }
 
+    /// Records that the deselected parent is another installation's.
+    pub(super) fn leave_to_other_installation(&mut self) {
+        self.task = Task::Nothing;
+    }
+
     /// Forgets what a cleanup has applied or tried to apply, so that a leaving parent wants no child.
     pub(super) fn forget_children(&mut self) {
         self.children = Children::default();

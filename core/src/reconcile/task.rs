@@ -11,6 +11,6 @@ pub(super) enum Task {
     Cleanup(Obj<DynamicObject>),
     /// Prunes the children of a deselected parent that has no cleanup due.
     TearDown,
-    /// The parent is being deleted, and has none of the controller's finalizers.
+    /// The parent is being deleted, and has none of the controller's finalizers. Or it is another installation's.
     Nothing,
 }

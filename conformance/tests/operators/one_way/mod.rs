@@ -11,6 +11,7 @@ mod follow_ups;
 mod foreign;
 mod hidden_parents;
 mod histories;
+mod installations;
 mod leaks;
 mod left_tasks;
 mod leftovers;

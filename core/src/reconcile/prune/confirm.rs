@@ -3,6 +3,7 @@
 use super::candidate::Scope;
 use crate::operator::children::ConfirmedParent;
 use crate::reconcile::after_cleanup::is_last_attempt;
+use crate::reconcile::installation::is_taken_over;
 use crate::reconcile::machine::StepResult;
 use crate::reconcile::task::Task;
 use crate::reconcile::{Failure, Machine};
@@ -29,11 +30,12 @@ fn check_no_task(machine: &Machine<'_>) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Takes the response to `GetParent`, and fails if the parent on the server differs from the cached one, or the reconciler
-/// has [left a task](check_no_task).
+/// Takes the response to `GetParent`, and fails if the parent on the server differs from the cached one, another
+/// installation has taken it over, or the reconciler has [left a task](check_no_task).
 pub(super) fn confirm_parent(machine: &mut Machine<'_>, scope: Scope) -> StepResult<ConfirmedParent> {
     if !machine.parent.is_terminating {
-        let parent = ready!(machine.confirmed_parent())?;
+        let live = ready!(machine.stored_parent())?.filter(|live| !is_taken_over(machine, live));
+        let parent = live.and_then(|live| machine.parent.confirm(&live)).ok_or_else(|| machine.parent_changed())?;
         return Poll::Ready(check_no_task(machine).map(|()| parent));
     }
     let is_cleanup = matches!(machine.run.task(), Task::Cleanup(_));

@@ -49,8 +49,7 @@ macro_rules! __reconciler {
                 /// Reconciles only the parents for which `is_member` is true. The others get no finalizer, status or Event.
                 ///
                 /// When a parent stops being a member, its [cleanup](Reconciler::finalizer) runs, its children are pruned
-                /// unless they hold data, and the finalizer is removed. So two installations with different members need
-                /// different field managers and finalizers. `is_member` must be quick, and depend only on the parent.
+                /// unless they hold data, and the finalizer is removed. `is_member` must be quick, and depend only on the parent.
                 ///
                 /// The cleanup does not wait for a rollout. The former member keeps its last status, but the condition
                 /// `RolledOut` in that status no longer holds a slot. It also keeps the record of each claim or generated
@@ -60,6 +59,22 @@ macro_rules! __reconciler {
                 /// decides only whether the error is shown on it. If an enum does not fit, and the parent has neither your status nor
                 /// your finalizer, it gets an Event and no status, because that value may assign it to another operator. For the
                 /// same reason, one without your finalizer is left alone if another client has written its `Ready`.
+                ///
+                /// # Several installations
+                ///
+                /// If the controller has children or a finalizer, it records its installation in an annotation of each member. No
+                /// other installation with the same field manager tears that parent down. With different field managers, they
+                /// need different finalizers too.
+                ///
+                /// - An installation is named by its manager's Lease, or else its first group of shards, or else its client's
+                ///   namespace. A factory without a manager neither writes nor reads the record.
+                /// - A member is taken over from any other installation, so you can move an operator or rename its Lease. If a
+                ///   parent changes sides while both run, its first installation may skip the cleanup, or run it meanwhile.
+                /// - A parent that stops being a member during a move is not torn down. If it is deleted, the warning Event
+                ///   `OtherInstallation` gives the command that hands it over.
+                /// - A parent without a record is torn down by any installation that rejects it. That includes one whose
+                ///   record the server refuses, which is logged.
+                /// - A plan shows the teardown of another installation's parents, unless it runs `--as` the operator's account.
                 ///
                 /// # Panics
                 ///

@@ -25,7 +25,7 @@ use crate::operators::reconcile::state::OperatorState;
 use informer_core::__private::decode::{Misfits, Variants, approximate_parent, decode_parent};
 use informer_core::__private::reconcile::{
     Begin, Begun, Cached, Conclude, FollowUp, Function, WarnOfMisfit, WriteReport, dynamic, has_foreign_ready,
-    has_own_status,
+    has_own_status, is_of_other_installation,
 };
 use informer_core::controller::{End, Outcome, Overdue, ReconcileError, Verdict};
 use informer_core::store::Lookup;
@@ -69,6 +69,8 @@ enum Responsibility {
     Uncertain,
     /// The parent may belong to another installation, and is left alone.
     Foreign,
+    /// The parent records another installation, and is treated like any that `only` rejects.
+    Recorded,
 }
 
 impl<T: Object + Serialize> Functions<T> {
@@ -86,10 +88,7 @@ impl<T: Object + Serialize> Functions<T> {
             Lookup::Unknown(cause) => return failed(cause.into()),
             Lookup::Undecodable(_) if scope.is_follow_up => return done(),
             Lookup::Undecodable(object) => {
-                // The parent is certainly ours if the controller has no `only`, or if it has our finalizer.
-                let has_our_finalizer = || has_finalizer(&scope, &object.metadata().finalizers);
-                let guess_if_in_doubt = self.guess_by_only().filter(|_| !has_our_finalizer());
-                return fail_undecodable(scope, client, object.error().into(), guess_if_in_doubt);
+                return fail_undecodable(scope, client, object.error().into(), self.guess_by_only());
             }
         };
         let cached = Arc::new(parent.clone());
@@ -156,10 +155,6 @@ fn detect_left_task(reconciler: UserFuture<End>, clones: Arc<()>, scope: Arc<Rec
     })
 }
 
-fn has_finalizer(scope: &ReconcileScope, present: &[String]) -> bool {
-    scope.state().is_some_and(|state| state.rules.policy.finalizers().any(|own| present.contains(own)))
-}
-
 /// Registers the [`ActiveRun`], so that the controller concludes this reconcile however its function ends.
 fn register_run(
     scope: &ReconcileScope,
@@ -214,14 +209,14 @@ fn fail_undecodable(
     scope: Arc<ReconcileScope>,
     client: Arc<dyn SendRequest>,
     error: String,
-    guess_if_in_doubt: Option<GuessResponsibility>,
+    guess_by_only: Option<GuessResponsibility>,
 ) -> UserFuture<Outcome> {
     Box::pin(async move {
         let state = scope.state().ok_or(Error::Stopped)?;
         let resource = state.rules.parents.clone();
         let get = Verbs::new(resource.clone(), "").get::<DynamicObject>(scope.run.key.borrowed(), None)?;
         let parent = Arc::new(dynamic(&client.send_request(get.undecoded()).await?, &resource).map_err(Error::from)?);
-        let responsibility = match guess_if_in_doubt {
+        let responsibility = match guess_by_only {
             Some(guess) => Responsibility::of(&state, &parent, guess)?,
             None => Responsibility::Ours,
         };
@@ -241,6 +236,11 @@ fn fail_undecodable(
                 Ok(Outcome::done())
             }
             Responsibility::Foreign => Ok(Outcome::done()),
+            Responsibility::Recorded => {
+                let session = Session::new(Some(state), &scope.run, &*parent, client)?;
+                session.drive(|machine| Begin::start(machine, &*parent, false)).await?;
+                Ok(Outcome::done())
+            }
         }
     })
 }
@@ -249,6 +249,13 @@ impl Responsibility {
     /// Decides for a controller with `only`. For example, `only` selects by `spec.class`, and `spec.replicas` is a
     /// string. The class still decodes, so the installation that it names reports the error.
     fn of(state: &OperatorState, parent: &Obj<DynamicObject>, guess: GuessResponsibility) -> Result<Self, Error> {
+        if is_of_other_installation(&state.rules, parent) {
+            return Ok(if matches!(guess(parent), Some(Self::Ours)) { Self::Ours } else { Self::Recorded });
+        }
+        let finalizers = Cached::finalizers(parent);
+        if state.rules.policy.finalizers().any(|own| finalizers.contains(&own.as_str())) {
+            return Ok(Self::Ours);
+        }
         let stored = parent.to_json().map_err(Error::from)?;
         let was_selected = has_own_status(&stored, state.manager());
         let guessed = if was_selected { None } else { guess(parent) };

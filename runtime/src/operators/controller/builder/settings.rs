@@ -33,7 +33,7 @@ use crate::operators::reconcile::state::OperatorState;
 use informer_core::__private::children::can_be_child;
 use informer_core::__private::controller::{Admission, Concurrency};
 use informer_core::__private::readiness::ReadinessRule;
-use informer_core::__private::reconcile::{Policy, Rules, is_stateful_set};
+use informer_core::__private::reconcile::{Installation, Policy, Rules, is_stateful_set};
 use informer_core::controller::{Controller, ControllerConfig};
 use informer_core::operator::Need;
 use informer_core::time::Duration;
@@ -378,6 +378,17 @@ impl Settings {
         }
     }
 
+    /// The installation that the parents record. A factory without a manager is none.
+    fn installation(&self, factory: &FactoryCore, rules: &Rules) -> Option<Installation> {
+        let manager = self.field_manager.as_ref().filter(|_| rules.policy.tears_down(!self.child_kinds.is_empty()))?;
+        let config = factory.config();
+        let name = match &rules.lease {
+            Some(lease) => lease.as_str(),
+            None => factory.supervisor.get().map(|_| config.namespace.as_str())?,
+        };
+        Some(Installation::new(name, manager, config.impersonation.is_some()))
+    }
+
     /// Moves the settings for children, status and tracked reads into an [`OperatorState`], if the controller needs one.
     fn take_operator_state(
         &mut self,
@@ -391,6 +402,7 @@ impl Settings {
         }
         let mut rules = Rules::new(primary.scope().resource.clone(), self.policy.take());
         rules.lease = factory.installation_lease().get().cloned();
+        rules.installation = self.installation(factory, &rules);
         for kind in self.child_kinds.iter_mut().filter(|kind| is_stateful_set(&kind.resource)) {
             kind.claims = watch_claims(factory, &kind.cache);
         }

@@ -1,0 +1,223 @@
+//! One program that is installed twice, with `only` for each one's class.
+
+use super::*;
+
+const FINALIZER: &str = "example.com/bucket";
+
+/// Each cleanup that has run, as `LEASE: PARENT`.
+#[derive(Clone, Default)]
+struct Cleanups(Arc<Mutex<Vec<String>>>);
+
+impl Cleanups {
+    fn all(&self) -> Vec<String> {
+        let mut all = self.0.lock().unwrap().clone();
+        all.dedup();
+        all
+    }
+}
+
+fn declare_class(dbs: Controller<Db>, class: &'static str) -> Reconciler<Db> {
+    dbs.manages_kind::<Service>().only(move |db| db.spec["class"] == class).reconcile(|db, cx| async move {
+        cx.apply_child(&db, service(db.key().name())).await?;
+        Ok(End::complete())
+    })
+}
+
+/// An operator without controllers, whose Lease is `NAMESPACE-LEASE`.
+fn with_lease(site: &Site, lease: &str) -> Operator {
+    let election = LeaderElection::new(&format!("{}-{lease}", site.namespace));
+    site.operator().options(move |options| options.leader_election(election.clone()))
+}
+
+fn install(site: &Site, lease: &'static str, class: &'static str, cleanups: &Cleanups) -> RunningOperator<Factory> {
+    let cleanups = cleanups.clone();
+    site.run(&with_lease(site, lease).controller(move |dbs| {
+        let cleanups = cleanups.clone();
+        declare_class(dbs, class).finalizer(FINALIZER, move |db, _| {
+            cleanups.0.lock().unwrap().push(format!("{lease}: {}", db.key().name()));
+            async { Ok(End::complete()) }
+        })
+    }))
+}
+
+/// The name and value of the annotation with the parent's installation.
+fn record(site: &Site, name: &str) -> (String, String) {
+    let annotations = site.get("dbs", name)["metadata"]["annotations"].take();
+    let mut annotations = annotations.as_object().into_iter().flatten();
+    let record = annotations.find(|(name, _)| name.starts_with("informer-note-installation-"));
+    record.map(|(name, value)| (name.clone(), value.as_str().unwrap().into())).unwrap_or_default()
+}
+
+fn annotate(site: &Site, name: &str, annotations: Value) {
+    site.cluster.patch("dbs", &site.key(name), &json!({"metadata": {"annotations": annotations}})).unwrap();
+}
+
+fn settle(site: &Site, installations: &[&RunningOperator<Factory>]) {
+    for running in installations {
+        site.cluster.wait_idle(running.factory()).unwrap();
+    }
+}
+
+fn assert_installations_leave_each_other_alone(site: &Site) {
+    let cleanups = Cleanups::default();
+    let blue = install(site, "blue", "a", &cleanups);
+    let green = install(site, "green", "b", &cleanups);
+    for name in ["a1", "a2", "b1"] {
+        site.create(name, json!({"class": &name[..1]}));
+        site.await_ready(name, "True Ready");
+    }
+    let uids = || ["a1", "b1"].map(|name| site.get("services", name)["metadata"]["uid"].take());
+    let before = uids();
+    settle(site, &[&blue, &green]);
+    green.stop().unwrap();
+    let green = install(site, "green", "b", &cleanups);
+    settle(site, &[&blue, &green]);
+    assert_eq!(cleanups.all(), [""; 0]);
+    assert!(before.iter().all(Value::is_string) && uids() == before);
+
+    site.edit("a1", json!({"class": "none"}));
+    until("the teardown", || site.get("dbs", "a1")["metadata"]["finalizers"].get(0).is_none());
+    assert!(site.get("services", "a1").is_null());
+    site.cluster.delete("dbs", &site.key("b1")).unwrap();
+    until("the deletion", || site.get("dbs", "b1").is_null());
+    settle(site, &[&blue, &green]);
+    assert_eq!(cleanups.all(), ["blue: a1", "green: b1"]);
+    assert_eq!(site.events("b1"), [""; 0]);
+
+    // Whether or not the first installation begins its teardown, the parent ends up whole in the second.
+    site.edit("a2", json!({"class": "b"}));
+    until("the takeover", || record(site, "a2").1.ends_with("-green"));
+    settle(site, &[&blue, &green]);
+    assert_eq!(site.get("dbs", "a2")["metadata"]["finalizers"], json!([FINALIZER]));
+    assert!(site.get("services", "a2").is_object());
+}
+
+#[test]
+fn two_installations_leave_each_others_parents_alone() {
+    assert_installations_leave_each_other_alone(&Site::simulated());
+}
+
+#[test]
+fn sharded_installations_without_a_finalizer_keep_their_children() {
+    let site = Site::simulated();
+    let [blue, green] = ["a", "b"].map(|class| {
+        let operator = site.operator().without_leader_election().options(|_| informer_tokio::ManagerOptions::new());
+        site.run(&operator.sharded(Sharding::new(class, 2), InformerSpec::new, move |dbs| declare_class(dbs, class)))
+    });
+    for class in ["a", "b"] {
+        site.create(class, json!({"class": class}));
+        site.await_ready(class, "True Ready");
+        assert_eq!(record(&site, class).1, format!("1 default/{class}"));
+    }
+    let before = site.list("services");
+    settle(&site, &[&blue, &green]);
+    assert!(before.len() == 2 && site.list("services") == before);
+}
+
+/// Returns the installation `new`. The parent `left` has opted out while neither ran, and is being deleted.
+fn move_installation(site: &Site, cleanups: &Cleanups) -> RunningOperator<Factory> {
+    let old = install(site, "old", "a", cleanups);
+    for name in ["stays", "deleted", "left", "unrecorded"] {
+        site.create(name, json!({"class": "a"}));
+        site.await_ready(name, "True Ready");
+    }
+    old.stop().unwrap();
+    annotate(site, "unrecorded", json!({record(site, "unrecorded").0: null}));
+    for name in ["left", "unrecorded"] {
+        site.edit(name, json!({"class": "none"}));
+    }
+    for name in ["left", "deleted"] {
+        site.cluster.delete("dbs", &site.key(name)).unwrap();
+    }
+
+    let new = install(site, "new", "a", cleanups);
+    until("the takeover", || record(site, "stays").1.ends_with("-new"));
+    until("the deletion", || site.get("dbs", "deleted").is_null());
+    until("the teardown without a record", || site.get("services", "unrecorded").is_null());
+    site.edit("stays", json!({"class": "none"}));
+    until("the teardown after the takeover", || site.get("services", "stays").is_null());
+    assert!(site.get("dbs", "left").is_object() && !cleanups.all().contains(&"new: left".into()));
+    new
+}
+
+#[test]
+fn moved_installation_takes_over_its_members() {
+    move_installation(&Site::simulated(), &Cleanups::default());
+}
+
+#[test]
+fn installations_that_select_the_same_parent_stop_taking_it_from_each_other() {
+    let site = Site::simulated();
+    let [blue, green] = ["blue", "green"].map(|lease| install(&site, lease, "a", &Cleanups::default()));
+    site.create("a", json!({"class": "a"}));
+    site.await_ready("a", "True Ready");
+    until("the writes to end", || {
+        let before = site.get("dbs", "a");
+        std::thread::sleep(std::time::Duration::from_millis(500));
+        site.get("dbs", "a") == before
+    });
+    drop((blue, green));
+}
+
+#[test]
+fn parent_that_cannot_be_annotated_is_reconciled_without_a_record() {
+    let site = Site::simulated();
+    let first_annotations = Arc::new(OnceLock::new());
+    let seen = Arc::clone(&first_annotations);
+    let operator = site.operator().controller(move |dbs: Controller<Db>| {
+        let seen = Arc::clone(&seen);
+        dbs.manages_kind::<Service>().only(|_| true).reconcile(move |db, _| {
+            seen.get_or_init(|| db.metadata().annotations().count());
+            async { Ok(End::complete()) }
+        })
+    });
+    site.run(&operator).stop().unwrap();
+    site.create("a", json!({}));
+    site.cluster.inject(Fault::fail(403).resource("dbs").name("a"));
+    let _running = site.run(&operator);
+    site.await_ready("a", "True Ready");
+    assert_eq!(first_annotations.get(), Some(&0));
+}
+
+#[test]
+fn parent_of_another_installation_gets_no_error_if_it_does_not_decode() {
+    let site = Site::simulated();
+    let blue = install(&site, "blue", "a", &Cleanups::default());
+    site.create("a", json!({"class": "a", "size": 1_000}));
+    site.await_ready("a", "True Ready");
+    blue.stop().unwrap();
+    let before = site.get("dbs", "a");
+    let green = site.run(&with_lease(&site, "green").controller(|dbs: Controller<StrictDb>| {
+        let done = |_, _| async { Ok(End::complete()) };
+        dbs.only(|db| db.key().name() != "a").reconcile(done).finalizer(FINALIZER, done)
+    }));
+    settle(&site, &[&green]);
+    assert_eq!(site.get("dbs", "a"), before);
+}
+
+mod live {
+    use super::*;
+
+    #[test]
+    #[ignore = "needs a live cluster"]
+    fn two_installations_leave_each_others_parents_alone() {
+        assert_installations_leave_each_other_alone(&Site::live("installed-twice"));
+    }
+
+    #[test]
+    #[ignore = "needs a live cluster"]
+    fn parent_that_left_during_a_move_gets_an_event_with_the_way_out() {
+        let site = Site::live("moved");
+        let cleanups = Cleanups::default();
+        let _new = move_installation(&site, &cleanups);
+        let event = until("the Event", || site.events("left").pop().ok_or("there is none"));
+        assert!(event.starts_with("OtherInstallation: ") && event.contains("default/moved-old"), "{event}");
+
+        let command = event.split('`').nth(1).unwrap();
+        let mut shell = std::process::Command::new("sh");
+        shell.args(["-c", command]).env("KUBECONFIG", site.cluster.kubeconfig().unwrap());
+        assert!(shell.status().unwrap().success(), "{command}");
+        until("the deletion", || site.get("dbs", "left").is_null());
+        assert!(cleanups.all().contains(&"new: left".into()));
+    }
+}

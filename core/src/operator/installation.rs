@@ -1,0 +1,97 @@
+//! [`Installation`]: the annotation that says which installation of an operator a parent belongs to. It is a stored format.
+//!
+//! Two installations of one program have the same field manager and finalizer. So without this record, each would take the
+//! other's parents for former members of its own, and tear them down.
+//!
+//! ```text
+//! informer-note-installation-f31a3300e614b159: 1 ops/site-operator
+//! ```
+//!
+//! The name ends in the hash in `INTERNALS.md` of the field manager. The value has the format, and the key of the Lease for
+//! which the installation's replicas compete, or of their group of shards. Without either, it has their namespace. All
+//! replicas, shards and releases of an installation agree on that. A value of an unknown format is another installation's.
+//!
+//! The record is written before the finalizer and the first child. It stays on a former member.
+
+use super::children::NOTE_PREFIX;
+use super::json::hash;
+use crate::time::{Duration, Time};
+use alloc::format;
+use alloc::string::String;
+use serde_json::json;
+
+/// Two installations that both select a parent take it from each other, and each write runs the other again.
+const MAX_WRITES: u8 = 4;
+const WRITE_PERIOD: Duration = Duration::from_secs(60);
+
+/// The installation that a controller is part of.
+pub struct Installation {
+    /// The name of the annotation. It starts like the notes about children, so it is no input of the reconciler.
+    pub(crate) annotation: String,
+    /// Its value on the parents of this installation.
+    pub(crate) record: String,
+    /// The client acts as the installation's account, and so has its namespace even in a plan on another machine.
+    pub(crate) is_impersonated: bool,
+}
+
+impl Installation {
+    /// `name` is the key of its Lease or of its group of shards, or else its namespace.
+    pub fn new(name: &str, manager: &str, is_impersonated: bool) -> Self {
+        let annotation = format!("{NOTE_PREFIX}installation-{:016x}", hash(&json!(manager)));
+        Installation { annotation, record: format!("1 {name}"), is_impersonated }
+    }
+
+    /// The name of the installation in a parent's `record`, if that is another one.
+    pub(crate) fn other<'a>(&self, record: Option<&'a str>) -> Option<&'a str> {
+        let record = record.filter(|record| *record != self.record)?;
+        Some(record.strip_prefix("1 ").unwrap_or(record))
+    }
+}
+
+/// Limits how often the record of one parent is written.
+#[derive(Default)]
+pub(crate) struct RecordWrites {
+    count: u8,
+    period_end: Time,
+}
+
+impl RecordWrites {
+    /// Counts a write, or returns the delay until the next one is allowed.
+    pub(crate) fn admit(&mut self, now: Time) -> Result<(), Duration> {
+        if now >= self.period_end {
+            *self = RecordWrites { count: 0, period_end: now + WRITE_PERIOD };
+        }
+        if self.count == MAX_WRITES {
+            return Err(self.period_end.since(now));
+        }
+        self.count += 1;
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::object::{DynamicObject, Object, Resource};
+    use crate::operator::children::Parent;
+    use alloc::string::ToString;
+
+    #[test]
+    fn record_keeps_its_format_and_is_no_note_about_a_child() {
+        let installation = Installation::new("ops/site-operator", "site-operator", false);
+        assert_eq!(installation.annotation, "informer-note-installation-f31a3300e614b159");
+        assert_eq!(installation.record, "1 ops/site-operator");
+        let others = [None, Some("1 ops/site-operator"), Some("1 dev/a"), Some("2 x")].map(|it| installation.other(it));
+        assert_eq!(others, [None, None, Some("dev/a"), Some("2 x")]);
+
+        let annotations = json!({&installation.annotation: installation.record});
+        let stored = json!({
+            "apiVersion": "example.com/v1", "kind": "Site",
+            "metadata": {"name": "a", "uid": "u", "resourceVersion": "1", "annotations": annotations},
+        });
+        let sites = Resource::namespaced("example.com", "v1", "sites", "Site");
+        let object =
+            crate::object::Obj::of(DynamicObject::decode(stored.to_string().as_bytes(), &sites).unwrap()).unwrap();
+        assert!(Parent::new(&object, "site-operator".into()).unwrap().notes.is_empty());
+    }
+}

@@ -1,7 +1,7 @@
 //! An operator with flags of its own, which the tests run as a process and in a Pod.
 //!
 //! With `SHOW_FLAGS` set, it prints its flags and exits. With `COLLIDING` set, it has flags with the library's names.
-//! With `WATCHING` set, it has an informer and a task.
+//! With `WATCHING` set, it has an informer and a task. With `SHARDED` set, it has shards in place of an election.
 
 use informer_blocking::prelude::*;
 use k8s_openapi::api::core::v1::ConfigMap;
@@ -60,6 +60,11 @@ fn operator<F: Debug>(flags: F) -> Operator {
             });
             Ok(())
         });
+    }
+    if std::env::var_os("SHARDED").is_some() {
+        let declare = |maps: Controller<ConfigMap>| maps.reconcile(|_, _| Ok(End::complete())).without_status();
+        operator =
+            operator.without_leader_election().sharded(Sharding::new("flagged-shards", 2), InformerSpec::new, declare);
     }
     operator.config(|config| match std::env::var("LEASE_NAMESPACE") {
         Ok(namespace) => config.with_namespace(&namespace),

@@ -152,6 +152,7 @@ pub mod informer {
 /// The terms of a leader or a shard.
 #[cfg(feature = "operator")]
 pub mod leader {
+    pub use crate::leader::elsewhere::{Holders, LeaseSearch, ListedLease};
     pub use crate::leader::term::{ABORT_TIMEOUT, Activity, Holder, Term, TermAction, TermState};
     pub use crate::sharding::members::is_alone;
     pub use crate::sharding::outage::list_failed;

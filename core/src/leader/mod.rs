@@ -25,6 +25,7 @@
 //! ```
 
 mod config;
+pub(crate) mod elsewhere;
 mod io;
 #[cfg(test)]
 mod simulation;

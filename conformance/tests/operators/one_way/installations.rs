@@ -210,7 +210,7 @@ mod live {
         let site = Site::live("moved");
         let cleanups = Cleanups::default();
         let _new = move_installation(&site, &cleanups);
-        let event = until("the Event", || site.events("left").pop().ok_or("there is none"));
+        let event = until("the Event", || site.events("left").pop().ok_or_else(String::new));
         assert!(event.starts_with("OtherInstallation: ") && event.contains("default/moved-old"), "{event}");
 
         let command = event.split('`').nth(1).unwrap();

@@ -1,9 +1,11 @@
 //! Converts between the election's records and the JSON of a Lease.
 
 use crate::client::api::micro_time;
+use informer_core::__private::leader::ListedLease;
+use informer_core::__private::parse::parse_timestamp;
 use informer_core::leader::{Record, Request};
 use informer_core::object::Metadata;
-use informer_core::{Resource, Version};
+use informer_core::{Key, Resource, Version};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use std::time::Duration;
@@ -55,6 +57,16 @@ impl Lease {
             version: Version::new(&format!("{:?}", (&self.metadata.uid, lease_transitions, acquire_time, renew_time))),
             holder: self.spec.holder_identity.clone().unwrap_or_default(),
             duration: Duration::from_secs(self.spec.lease_duration_seconds.unwrap_or_default()),
+        }
+    }
+
+    pub(crate) fn listed(&self, unix_now: Duration) -> ListedLease {
+        let renewed = self.spec.renew_time.as_deref().and_then(parse_timestamp);
+        let renewed = renewed.and_then(|(seconds, _)| seconds.try_into().ok()).map(Duration::from_secs);
+        ListedLease {
+            key: Key::new(&self.metadata.namespace, &self.metadata.name),
+            record: self.record(),
+            age: renewed.map_or(Duration::ZERO, |renewed| unix_now.saturating_sub(renewed)),
         }
     }
 

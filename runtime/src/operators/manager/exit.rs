@@ -38,6 +38,9 @@ pub enum ManagerError {
     InvalidOptions(String),
     /// A function of `Operator::setup` has returned this error with `?`.
     Setup(Box<dyn std::error::Error + Send + Sync>),
+    /// The command `run` has found the same operator in another namespace. Only `Operator::main` sees this.
+    #[doc(hidden)]
+    AlreadyRunning(String),
     /// The HTTP server could not listen on this address.
     Listen(SocketAddr, io::Error),
     /// The signal handlers could not be installed.
@@ -94,6 +97,7 @@ impl fmt::Display for ManagerError {
         match self {
             ManagerError::InvalidOptions(reason) => write!(f, "invalid manager options: {reason}"),
             ManagerError::Setup(cause) => write!(f, "the setup failed: {}", Escaped(&with_sources(&**cause))),
+            ManagerError::AlreadyRunning(message) => f.write_str(message),
             ManagerError::Listen(address, error) => write!(f, "cannot listen on {address}: {error}"),
             ManagerError::Signals(error) => write!(f, "cannot install the SIGTERM and SIGINT handlers: {error}"),
             ManagerError::NotSynced(error) => write!(f, "{error}"),

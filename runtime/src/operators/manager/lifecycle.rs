@@ -7,6 +7,7 @@
 //!
 //! While it is running, a replica can become the leader and a standby many times; see `term`.
 
+mod elsewhere;
 pub(crate) mod exploration;
 mod namespaces;
 pub(crate) mod needs;
@@ -31,12 +32,14 @@ use crate::operators::controller::{Barrier, SyncLimits, start_without_failing_in
 use crate::operators::leader::Elector;
 use crate::operators::leader::host::Host;
 use crate::operators::sharding::{ManagedFactory, ShardFailure, ShardGroup, ShardHost, Sharding};
+use elsewhere::OtherInstallations;
 use informer_core::__private::leader::{Holder, Term};
 use informer_core::time::Time;
 use plan::Planning;
 use shutdown::Shutdown;
 use std::collections::BTreeSet;
 use std::mem;
+use std::task::Poll;
 use std::time::{Duration, Instant};
 use term::TermProgress;
 
@@ -67,6 +70,7 @@ pub struct ManagerCore {
     sends_checks: bool,
     /// Added to the report of `check`.
     check_warnings: Vec<String>,
+    other_installations: Option<OtherInstallations>,
     handle_signals: bool,
     signals: Option<Subscription>,
     #[cfg(feature = "http-server")]
@@ -154,6 +158,7 @@ impl ManagerCore {
             starts_independently: options.starts_independently,
             sends_checks: true,
             check_warnings,
+            other_installations: options.other_installations_flag.map(OtherInstallations::new),
             handle_signals: options.handle_signals,
             signals: None,
         })
@@ -345,6 +350,7 @@ impl ManagerCore {
         if !self.groups.is_empty() && self.handle.elector().is_none() && tasks.of(RunWhen::Leader).next().is_some() {
             tracing::warn!("leader tasks run on every replica, because this sharded manager has no leader election");
         }
+        self.search_other_installations();
         self.start_tasks(RunWhen::BeforeSync, now);
         self.phase = ManagerPhase::Starting;
         None
@@ -374,6 +380,10 @@ impl ManagerCore {
         if self.stop_if_due(now) {
             return None;
         }
+        let is_searching = match self.poll_other_installations() {
+            Poll::Ready(Err(error)) => return self.begin_drain(now, Err(error)),
+            search => search.is_pending(),
+        };
         let lagging = self.handle.factory().lagging();
         let may_skip = self.starts_independently && self.planning.is_none();
         let has_shards = !self.groups.is_empty();
@@ -386,6 +396,9 @@ impl ManagerCore {
                 if self.handle.0.check_error().is_some() {
                     self.started = Round::now();
                 }
+                return Some(ManagerStep::Wait(seen, None));
+            }
+            if is_searching {
                 return Some(ManagerStep::Wait(seen, None));
             }
             self.handle.0.hooks.synced.store(true, Ordering::Release);

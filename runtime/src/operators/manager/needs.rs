@@ -6,7 +6,7 @@ mod inspection;
 
 pub(super) use audit::Audit;
 pub(super) use check::NeedsCheck;
-pub(super) use inspection::inspect;
+pub(super) use inspection::{inspect, is_outage};
 
 use super::handle::ManagerShared;
 use crate::base::sync::atomic::Ordering;

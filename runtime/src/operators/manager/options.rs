@@ -37,6 +37,8 @@ pub struct ManagerOptions {
     pub(super) starts_independently: bool,
     pub(super) checks_needs: bool,
     pub(crate) needs: StatedNeeds,
+    /// Set if a live Lease of ours in another namespace refuses the run. Holds the flag that allows it.
+    pub(crate) other_installations_flag: Option<String>,
     #[cfg(feature = "http-server")]
     pub(super) http: HttpOptions,
 }
@@ -64,6 +66,7 @@ impl ManagerOptions {
             starts_independently: false,
             checks_needs: false,
             needs: StatedNeeds::default(),
+            other_installations_flag: None,
             #[cfg(feature = "http-server")]
             http: HttpOptions::default(),
         }

@@ -21,6 +21,7 @@ pub(super) struct CommandLine {
     pub(super) namespaces: Option<Vec<String>>,
     pub(super) listen: Listen,
     pub(super) has_status_page: bool,
+    pub(super) allows_other_installations: bool,
     pub(super) logs_json: bool,
     /// The user to impersonate.
     pub(super) user: Option<String>,
@@ -107,6 +108,10 @@ pub(super) fn command(own: &Command) -> Command {
             .action(ArgAction::SetTrue)
             .value_parser(FalseyValueParser::new())
             .help("Also serve /status, which shows names and errors to anyone who can reach the address"),
+        named("operator-allow-other-installations", Some("ALLOW_OTHER_INSTALLATIONS"))
+            .action(ArgAction::SetTrue)
+            .value_parser(FalseyValueParser::new())
+            .help("Outside a Pod, run although this operator holds its Lease in another namespace"),
         named("operator-log-format", Some("LOG_FORMAT"))
             .value_name("FORMAT")
             .help("The format of the log on standard error: text, the default, or json. $RUST_LOG sets its levels"),
@@ -179,6 +184,7 @@ impl CommandLine {
             namespaces,
             listen: setting(&matches, &names, action, "listen", parse_listen)?,
             has_status_page: matches.get_flag("operator-status-page"),
+            allows_other_installations: matches.get_flag("operator-allow-other-installations"),
             logs_json: setting(&matches, &names, action, "log-format", is_json)?,
             flags: OwnFlags { own, matches },
             names,

@@ -137,6 +137,7 @@ impl Invocation {
         logging::install(level, self.line.logs_json)?;
         self.configure_namespaces(program);
         self.configure_listener(program)?;
+        self.refuse_other_installations(program);
         tracing::info!("starting {} {}", program.name, program.version);
         self.config(program)
     }
@@ -224,16 +225,27 @@ impl Invocation {
         }
     }
 
+    /// Keeps `run` on a developer's machine from leading beside the installed operator.
+    fn refuse_other_installations(&self, program: &mut Program) {
+        if self.line.action != Action::Run || self.line.allows_other_installations || is_in_pod() {
+            return;
+        }
+        let flag = self.line.names.spelling("allow-other-installations");
+        program.adjustments.push(Arc::new(move |mut options| {
+            options.other_installations_flag = Some(flag.clone());
+            options
+        }));
+    }
+
     /// The program's own options replace the default address, and the command line replaces those.
     fn configure_listener(&self, program: &mut Program) -> Result<(), BoxError> {
-        let is_in_pod = std::env::var_os("KUBERNETES_SERVICE_HOST").is_some();
         match self.line.listen {
             _ if self.line.action != Action::Run => {
                 program.adjustments.push(Arc::new(ManagerOptions::without_listener))
             }
             Listen::Off => program.adjustments.push(Arc::new(ManagerOptions::without_listener)),
             Listen::At(address) => program.adjustments.push(Arc::new(move |options| options.listen(address))),
-            Listen::Default if is_in_pod => {
+            Listen::Default if is_in_pod() => {
                 let address = SocketAddr::from((Ipv6Addr::UNSPECIFIED, DEFAULT_PORT));
                 program.adjustments.insert(0, Arc::new(move |options| options.listen(address)));
             }
@@ -248,6 +260,10 @@ impl Invocation {
         }
         Ok(())
     }
+}
+
+fn is_in_pod() -> bool {
+    std::env::var_os("KUBERNETES_SERVICE_HOST").is_some()
 }
 
 /// A ServiceAccount also brings its namespace, in which its Pod would keep its Lease.

@@ -33,7 +33,7 @@ use informer_core::__private::leader::is_alone;
 use informer_core::__private::needs::Needs;
 use informer_core::__private::sharding::Assignment;
 use informer_core::leader::Input;
-use informer_core::selector::{Shard, ShardBy};
+use informer_core::selector::{LabelSelector, Shard, ShardBy};
 use informer_core::time::{Duration, Time};
 use informer_core::{Escaped, Key, Resource};
 use std::collections::BTreeMap;
@@ -128,6 +128,11 @@ impl ShardGroup {
 
     pub(crate) fn key(&self) -> &Key {
         &self.poller.group
+    }
+
+    /// Matches the Leases of this group.
+    pub(crate) fn lease_selector(&self) -> LabelSelector {
+        self.poller.selector.clone()
     }
 
     pub(crate) fn resource(&self) -> &Resource {

@@ -29,7 +29,7 @@ pub struct LeasePoller {
     pub(super) assignment: Mutex<Assignment>,
     /// Why the last list failed.
     pub(super) list_error: Mutex<Option<String>>,
-    selector: LabelSelector,
+    pub(super) selector: LabelSelector,
     schedule: Mutex<Schedule>,
     clock: Clock,
     observer: Option<Observer>,

@@ -3,6 +3,7 @@
 
 mod definitions;
 mod installation;
+mod laptops;
 mod permissions;
 mod protection;
 mod refusals;

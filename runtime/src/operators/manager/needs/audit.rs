@@ -3,6 +3,7 @@
 //! It also logs a 403, because the reconciler may drop that error.
 
 use crate::base::guard;
+use crate::base::sync::atomic::{AtomicBool, Ordering};
 use crate::base::sync::{Mutex, OnceLock};
 use crate::client::api::RequestReport;
 use informer_core::__private::needs::{Access, Needs, Permission, Severity};
@@ -24,6 +25,8 @@ pub(crate) struct Audit {
     pub(super) refused: Mutex<BTreeSet<Access>>,
     /// The latest successful request of each declared verb and resource.
     pub(super) succeeded: Mutex<BTreeMap<Access, Permission>>,
+    /// The manager is listing the Leases of all namespaces, which no role has to allow.
+    pub(crate) is_searching_leases: AtomicBool,
 }
 
 /// The requests that share one warning about a 403.
@@ -43,6 +46,9 @@ impl Audit {
     pub(crate) fn note(&self, request: &RequestReport) {
         let Some(needs) = self.needs_at_start.get() else { return };
         for mut permission in request.permissions() {
+            if self.is_search_of_leases(&permission) {
+                continue;
+            }
             if request.code == Some(403) && !needs.is_waived(&permission) {
                 self.warn_once(needs, &permission, &request.kind);
             }
@@ -62,6 +68,10 @@ impl Audit {
                 undeclared.insert(permission);
             }
         }
+    }
+
+    fn is_search_of_leases(&self, Permission { namespace, access }: &Permission) -> bool {
+        self.is_searching_leases.load(Ordering::SeqCst) && namespace.is_empty() && access.resource == "leases"
     }
 
     /// The check has logged that these are `denied`. The library does without an optional list or watch, so its 403

@@ -73,7 +73,7 @@ pub(super) async fn explain(
     Ok(inspection.findings)
 }
 
-fn is_outage(error: &Error) -> bool {
+pub(crate) fn is_outage(error: &Error) -> bool {
     if let Error::Api(refused) = error { matches!(refused.status.code, 401 | 429 | 500..) } else { true }
 }
 

@@ -61,13 +61,16 @@ fn operator(queues: Queues, publish: impl Fn(Snapshot) + Clone + Send + Sync + '
                 Ok(())
             });
             let publisher = async {
-                // The first snapshot waits for every host. Later, a host that fails keeps its last entry.
-                while let Err(error) = queues.hosts.flushed_async().await {
-                    eprintln!("no snapshot yet: {error}");
-                    tokio::time::sleep(Duration::from_secs(1)).await;
-                }
-                queues.publish.add(());
+                queues.publish.add(()); // even if there is no host
                 while let Some(_job) = queues.publish.get_async().await {
+                    // The first snapshot needs every host. In a later one, a host that fails keeps its last entry.
+                    if let Err(error) = queues.hosts.flushed_async().await {
+                        eprintln!("the table is incomplete: {error}");
+                        if is_ready.get().is_none() {
+                            queues.publish.add_after((), Duration::from_secs(1));
+                            continue;
+                        }
+                    }
                     let snapshot = table.lock().expect("no holder panics").clone();
                     publish(snapshot);
                     is_ready.get_or_init(|| ());

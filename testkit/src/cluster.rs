@@ -197,7 +197,7 @@ impl Cluster {
     /// Makes [`wait_idle`](Self::wait_idle) wait for the workers of `queue` too, which must run.
     ///
     /// Its debounced keys, retries and other delayed keys are run at once, like those of a controller. The keys that still
-    /// fail are among the [problems](crate::Idle::problems).
+    /// fail, and a worker's latest panic, are among the [problems](crate::Idle::problems).
     #[must_use]
     pub fn with_queue<K: Clone + Eq + Hash + Debug + Send + 'static>(mut self, queue: &WorkQueue<K>) -> Self {
         self.queues.push(Arc::new(queue.clone()));

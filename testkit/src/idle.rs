@@ -224,8 +224,7 @@ impl<'a> Wait<'a> {
             }
             let problems = controllers.iter().flat_map(|(controller, _)| controller.problems(100));
             let mut problems: Vec<_> = problems.map(|it| format!("{}: {}", it.key, it.message)).collect();
-            let failing = queues.iter().flat_map(|queue| queue.failing_keys().into_iter().take(100));
-            problems.extend(failing.map(|key| format!("{key}: its last attempt in a work queue has failed")));
+            problems.extend(queues.iter().flat_map(|queue| queue.take_problems(100)));
             return Ok(Idle { problems, watched, ..Idle::default() });
         }
         Ok(Idle::default())

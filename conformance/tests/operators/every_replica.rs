@@ -244,13 +244,19 @@ async fn idle_waits_for_queues_and_runs_their_delayed_keys_at_once() {
     let counter = Arc::clone(&rebuilds);
     tokio::spawn(rebuild.work_async(move |()| {
         *counter.lock().unwrap() += 1;
+        if *counter.lock().unwrap() == 1 {
+            std::panic::resume_unwind(Box::new("only once"));
+        }
         async { Ok::<(), Error>(()) }
     }));
 
     keys.add_after(Key::new("default", "periodic"), hour);
     let idle = cluster.idle(&factory).await.unwrap();
-    assert!(*rebuilds.lock().unwrap() > 0);
-    assert!(matches!(&idle.problems[..], [problem] if problem.contains("default/broken")), "{idle:?}");
+    assert!(*rebuilds.lock().unwrap() > 1);
+    assert!(
+        matches!(&idle.problems[..], [key, panic] if key.contains("default/broken") && panic.contains("only once")),
+        "{idle:?}"
+    );
 
     let listed = factory.client().api::<ConfigMap>().list("default", &ListOptions::default()).await.unwrap();
     assert_eq!(Vec::from_iter(listed.iter().filter_map(|map| map.metadata.name.as_deref())), ["broken", "good"]);

@@ -21,8 +21,8 @@ const LISTED_KEYS: usize = 5;
 pub enum FlushError<K> {
     /// Every key has had its attempt, and these have failed since they last succeeded. Their retries go on.
     Failed(Vec<K>),
-    /// Every key has had its attempt, but a multi-namespace informer is not synced in one of its namespaces, or is forbidden
-    /// there. The string names the resource and the namespace.
+    /// Every key has succeeded, but a multi-namespace informer is not synced in one of its namespaces, or is forbidden
+    /// there. The string names the resource and the first such namespace.
     NamespaceNotReady(String),
     /// The timeout has expired first.
     TimedOut,
@@ -30,6 +30,7 @@ pub enum FlushError<K> {
     /// removed, or the queue gets another one.
     Stopped,
     /// The function of the `enqueue_mapped` handler with this name has panicked, so keys may be missing for good.
+    /// Each later flush fails too, until that handler is removed.
     Panicked(String),
 }
 
@@ -130,11 +131,11 @@ impl<'a, K: Clone + Eq + Hash> FlushWait<'a, K> {
         if !is_flushed(queue, flush) {
             return Poll::Pending;
         }
-        if let Some(namespace) = self.sources.unready_namespace.take() {
-            return Poll::Ready(Err(FlushError::NamespaceNotReady(namespace)));
-        }
         let failed = failing_keys(queue);
-        Poll::Ready(if failed.is_empty() { Ok(()) } else { Err(FlushError::Failed(failed)) })
+        if !failed.is_empty() {
+            return Poll::Ready(Err(FlushError::Failed(failed)));
+        }
+        Poll::Ready(self.sources.unready_namespace.take().map_or(Ok(()), |it| Err(FlushError::NamespaceNotReady(it))))
     }
 }
 

@@ -85,6 +85,8 @@ struct State<K> {
     idle: IdleThreads,
     /// What the queue had when a caller last began to wait on `changed`. `None` if none has since its notification.
     parked_at: Option<Pending>,
+    /// The key and message of a worker's latest panic, until the test kit takes them.
+    last_panic: Option<String>,
     /// Set once the queue has metrics.
     meter: Option<Box<Meter>>,
     /// Wakes async workers for delayed keys. Set by the first such wait.
@@ -115,6 +117,7 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
             queue: queue::WorkQueue::new(QueueConfig::new(random_seed()).limiter(limiter.bucket_only())),
             idle: IdleThreads::default(),
             parked_at: None,
+            last_panic: None,
             meter: None,
             #[cfg(feature = "async")]
             timer: None,

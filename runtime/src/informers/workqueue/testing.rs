@@ -15,8 +15,8 @@ pub trait AnyQueue: Debug + Send + Sync {
     fn has_delayed_keys(&self) -> bool;
     /// Makes every delayed key ready.
     fn skip_delays(&self);
-    /// The keys that have failed since they last succeeded.
-    fn failing_keys(&self) -> Vec<String>;
+    /// Describes the keys that are failing, and the latest panic of a worker since the last call.
+    fn take_problems(&self, limit: usize) -> Vec<String>;
 }
 
 impl<K: Clone + Eq + Hash + Debug + Send> AnyQueue for WorkQueue<K> {
@@ -40,8 +40,13 @@ impl<K: Clone + Eq + Hash + Debug + Send> AnyQueue for WorkQueue<K> {
         self.update(informer_core::__private::queue::skip_delays);
     }
 
-    fn failing_keys(&self) -> Vec<String> {
-        let keys = failing_keys(&self.0.state.lock().queue);
-        keys.iter().map(|key| format!("{key:?}")).collect()
+    fn take_problems(&self, limit: usize) -> Vec<String> {
+        let mut state = self.0.state.lock();
+        let keys = failing_keys(&state.queue);
+        let panic = state.last_panic.take();
+        drop(state);
+        let failing =
+            keys.iter().take(limit).map(|key| format!("{key:?}: its last attempt in a work queue has failed"));
+        failing.chain(panic).collect()
     }
 }

@@ -93,6 +93,10 @@ impl<K: Clone + Eq + Hash + Debug> WorkItem<K> {
         self.queue.count_retry();
         let is_retried = self.end(AttemptEnd::Failed { backoff });
 
+        if let Failure::Panic(text) = &failure {
+            let description = catch(|| format!("{:?}: a worker has panicked: {text}", self.key));
+            self.queue.0.state.lock().last_panic = description.ok();
+        }
         let (verb, cause) = match &failure {
             Failure::Error(text) => ("failed", text),
             Failure::Panic(text) => ("panicked", text),

@@ -115,7 +115,7 @@ pub mod decode {
     pub use crate::decode::filter::{Encoded, Filter};
     pub use crate::decode::job::fresh_objects;
     pub use crate::decode::parent::{
-        Misfits, Probe, Variants, approximate_parent, decode_parent, decode_status_fields, has_parent_status, probe,
+        Misfits, Probe, Variants, approximate_parent, decode_parent, decode_status_fields, probe,
     };
     pub use crate::object::json::decode_json;
 }

@@ -40,7 +40,6 @@ async fn main() -> std::process::ExitCode {
         "twins" => twins::declare(operator),
         "web" => web::declare(operator),
         "with-setup" => trivial::with_setup(operator),
-        "without-crd" => trivial::without_crd(operator),
         other => panic!("there is no program {other:?}"),
     };
     operator.main().await

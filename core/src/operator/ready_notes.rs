@@ -15,8 +15,8 @@
 //!   counts too, because it can be the only record of a loss.
 //! - `read:RESOURCE/KEY=VERSION`: Under a rollout, the children were made from this input. The version is a resource
 //!   version, a generation or `none`.
-//! - `applied:COUNT`: Under a rollout, the last complete reconcile has applied this many workloads that the parent
-//!   owns. It is left out below two, because the loss of an only workload shows without it.
+//! - `applied:KIND=COUNT`: Under a rollout, the last complete reconcile has applied this many workloads of a kind, which
+//!   the parent owns. These are left out for an only workload, because its loss shows without them.
 //! - `waiting`: Under a rollout, the reconciler has not completed. This word counts only while `ReadyNotes` and `Ready`
 //!   have the same reason, because an earlier release changes `Ready` and leaves the notes.
 
@@ -51,8 +51,8 @@ pub(crate) struct ReadyNotes {
     /// Under a rollout: the other objects that the children were last made from, each as `RESOURCE/KEY` with the
     /// version that the reconciler has read.
     pub(crate) inputs: BTreeMap<String, String>,
-    /// Under a rollout: how many workloads the parent should have, if it has several.
-    pub(crate) workloads: Option<usize>,
+    /// Under a rollout: how many workloads of each kind the parent should have, if it has several.
+    pub(crate) workloads: BTreeMap<String, usize>,
 }
 
 impl ReadyNotes {
@@ -85,7 +85,7 @@ impl ReadyNotes {
         let mut message = if self.is_waiting { format!("{FORMAT} {WAITING}") } else { FORMAT.into() };
         message.extend(self.lost.iter().take(MAX_LOST).map(|name| format!(" {LOST}{name}{LOST_ENDING}")));
         message.extend(self.inputs.iter().take(MAX_INPUTS).map(|(id, version)| format!(" {READ}{id}={version}")));
-        message.extend(self.workloads.map(|count| format!(" {WORKLOADS}{count}")));
+        message.extend(self.workloads.iter().map(|(kind, count)| format!(" {WORKLOADS}{kind}={count}")));
         Condition { type_: condition_type, message, ..ready.clone() }
     }
 
@@ -107,8 +107,8 @@ impl ReadyNotes {
                 notes.lost.insert(name.into());
             } else if let Some((id, version)) = word.strip_prefix(READ).and_then(|rest| rest.rsplit_once('=')) {
                 notes.inputs.insert(id.into(), version.into());
-            } else if let Some(count) = word.strip_prefix(WORKLOADS) {
-                notes.workloads = count.parse().ok();
+            } else if let Some((kind, count)) = word.strip_prefix(WORKLOADS).and_then(|rest| rest.split_once('=')) {
+                notes.workloads.extend(count.parse().ok().map(|count| (kind.into(), count)));
             }
         }
         notes
@@ -128,10 +128,14 @@ mod tests {
     #[test]
     fn ready_notes_have_format_1() {
         let inputs = [("secrets/shop/tls".into(), "17".into())].into();
-        let notes =
-            ReadyNotes { is_waiting: true, lost: ["informer-note-0a".into()].into(), inputs, workloads: Some(2) };
+        let notes = ReadyNotes {
+            is_waiting: true,
+            lost: ["informer-note-0a".into()].into(),
+            inputs,
+            workloads: [("Deployment".into(), 2)].into(),
+        };
         let message = notes.beside(&Condition::new("Ready", false, "NoBucket", "")).message;
-        assert_eq!(message, "1 waiting lost:informer-note-0a=renew read:secrets/shop/tls=17 applied:2");
+        assert_eq!(message, "1 waiting lost:informer-note-0a=renew read:secrets/shop/tls=17 applied:Deployment=2");
         assert_eq!(ReadyNotes::read(&parent("NoBucket", &format!("{message} later")), "Ready"), notes);
         assert_eq!(ReadyNotes::read(&parent("Ready", &message), "Ready"), ReadyNotes { is_waiting: false, ..notes });
         assert_eq!(ReadyNotes::read(&parent("NoBucket", "2 waiting"), "Ready"), ReadyNotes::default());

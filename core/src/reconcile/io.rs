@@ -126,6 +126,8 @@ pub enum Limitation {
     UnchangedRevision,
     /// The server rejects the migration of `managedFields`.
     Migration,
+    /// A password that retained claims need has neither `outlive_parent` nor `recreate`.
+    OwnedPassword,
     /// The server rejects the record of the installation on a parent.
     UnrecordedInstallation,
     /// The cache of this kind has no owner references.

@@ -7,13 +7,15 @@
 //! | The Secret | The reconcile |
 //! |---|---|
 //! | has [`CHECKED`], which it gets when it is first generated | fails in the later of the two calls |
-//! | is from an earlier release, or replaces a lost one | goes on |
+//! | is from an earlier release, or replaces a lost one | goes on, with one warning in the log |
 //!
-//! If the later call is the StatefulSet's, it fails before its write, so no data is created. If it is the Secret's, it
-//! fails after its write, because Pods may need the Secret already.
+//! If the later call is the Secret's, it fails after its write, because Pods may need the Secret already. If it is that
+//! of a new StatefulSet, it fails before its write, so no data is created. That of an existing one goes on, because its
+//! write may be the very edit that retains the claims.
 
 use super::caches::ChildRef;
 use super::failure::Failure;
+use super::io::{Limitation, Notice};
 use super::machine::Machine;
 use super::volumes::{latest_child, watches_claims};
 use crate::operator::children::{Desired, mentions};
@@ -67,14 +69,19 @@ fn require_stated_lifetime(machine: &mut Machine<'_>, id: &ChildRef) -> Result<(
         return Ok(());
     }
     for (secret, set) in machine.run.children.passwords_of_claims(id) {
-        if has_note(machine, &secret, CHECKED) {
-            return Err(Failure::Refused(format!(
-                "the claims of StatefulSet {} outlive its parent, and their data may need the create-only Secret {}; \
-                 apply that Secret with Child::outlive_parent, or with Child::recreate if it is disposable",
-                set.key,
-                secret.key.name()
-            )));
+        let advice = format!(
+            "the claims of StatefulSet {} outlive its parent, and their data may need the create-only Secret {}; \
+             apply that Secret with Child::outlive_parent, or with Child::recreate if it is disposable",
+            set.key,
+            secret.key.name()
+        );
+        let updates_set = *id == set && machine.caches.kind(set.kind).get(&set.key).is_some();
+        if has_note(machine, &secret, CHECKED) && !updates_set {
+            return Err(Failure::Refused(advice));
         }
+        let warning = format!("{advice}. This one outlives its parent, but a new parent fails. This is reported once");
+        machine.notify(Notice::Limited(Limitation::OwnedPassword, warning));
+
         // The Secret's call may have come first, and not known of the StatefulSet.
         let was_known = mem::replace(&mut machine.memory.child(&secret).opens_claims, true);
         if !was_known && !has_note(machine, &secret, OUTLIVES) && !machine.run.is_plan() {

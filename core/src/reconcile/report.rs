@@ -19,7 +19,7 @@ use crate::operator::rollout::keeps_running;
 use crate::operator::status::{ProgressDelay, StatusReport};
 use crate::time::Duration;
 use alloc::boxed::Box;
-use alloc::collections::BTreeSet;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::task::{Poll, ready};
@@ -84,24 +84,29 @@ impl<'a> WriteReport<'a> {
             is_waiting: ready.is_waiting && machine.caches.fleet().is_some(),
             lost: self.lost_children(machine)?,
             inputs: input_record(machine, self.cached)?,
-            workloads: self.workload_count(machine)?,
+            workloads: self.workload_counts(machine)?,
         };
         let notes = notes.beside(&ready.condition);
         Ok([ready.condition, notes].into())
     }
 
     /// See [`ReadyNotes::workloads`]. Only a complete reconcile changes it.
-    fn workload_count(&self, machine: &Machine<'_>) -> Result<Option<usize>, Failure> {
+    fn workload_counts(&self, machine: &Machine<'_>) -> Result<BTreeMap<String, usize>, Failure> {
         if machine.caches.fleet().is_none() {
-            return Ok(None);
+            return Ok(BTreeMap::new());
         }
         if !machine.run.has_pruned() {
             let parent = self.cached.masked(ProgressDelay::FIELDS)?;
             return Ok(ReadyNotes::read(&parent, machine.rules.ready_type()).workloads);
         }
-        let children = machine.run.children.applied_and_owned();
-        let count = children.into_iter().filter(|id| keeps_running(machine.caches.resource(id))).count();
-        Ok((count > 1).then_some(count))
+        let mut counts = BTreeMap::<String, usize>::new();
+        for id in machine.run.children.applied_and_owned() {
+            let resource = machine.caches.resource(id);
+            if keeps_running(resource) {
+                *counts.entry((*resource.kind).into()).or_default() += 1;
+            }
+        }
+        Ok(if counts.values().sum::<usize>() > 1 { counts } else { BTreeMap::new() })
     }
 
     /// The children with data that are missing, each by the name of its note. A child stays in this set until it is

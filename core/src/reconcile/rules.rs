@@ -81,9 +81,8 @@ impl Policy {
         }
         Err(format!(
             "nothing shows that {parents} is this program's own kind, so the condition Ready may be another \
-             operator's. If the kind is yours, call Reconciler::owns_status, give its type a ParentStatus, or use \
-             Operator::crd with Operator::controller. Otherwise call Reconciler::without_status or \
-             Reconciler::condition_type"
+             operator's. If the kind is yours, call Reconciler::owns_status, or use Operator::crd with \
+             Operator::controller. Otherwise call Reconciler::without_status or Reconciler::condition_type"
         ))
     }
 

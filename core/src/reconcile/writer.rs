@@ -5,7 +5,7 @@
 //! | They share | Harm | Unless |
 //! |---|---|---|
 //! | The field manager and a kind of children | Each prunes the other's children and shared fields. | |
-//! | The field manager and the type of `Ready` | The last write wins. | Each has `only` or a `filter`. |
+//! | The type of `Ready` | The last write wins. | Each has `only` or a `filter`. |
 //! | A finalizer | The first cleanup lets the parent go. | Each has a `filter`. |
 //!
 //! Functions cannot be compared, so the exceptions assume that they divide the parents. `only` is no exception for a
@@ -20,8 +20,8 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-const RENAME: &str = "give one of them its own Controller::field_manager, preferably one without children. If the \
-                      renamed one has children, apply them with Child::adopt for one release";
+const RENAME: &str = "give one of them its own Controller::field_manager and Reconciler::condition_type, preferably \
+                      one without children. If the renamed one has children, apply them with Child::adopt for one release";
 
 /// One controller with a `Reconciler`.
 pub struct Writer<'a> {
@@ -74,7 +74,7 @@ impl Writer<'_> {
         let is_common =
             self.rules.writes_ready() && other.rules.writes_ready() && condition == other.rules.ready_type();
         let may_divide = self.chooses_parents() && other.chooses_parents();
-        (is_common && self.manager == other.manager && !may_divide).then(|| {
+        (is_common && !may_divide).then(|| {
             format!(
                 "so each would overwrite the other's condition {condition}; call Reconciler::condition_type or \
                  Reconciler::without_status on one of them"

@@ -33,21 +33,6 @@ def stored_phase_is_unknown(site: Site) -> None:
     site.checkpoint("gone", lambda: not site.all(site.apps))
 
 
-@history(Setup("without-crd", other_crds=("App",)))
-def status_is_restored_from_backup(site: Site) -> None:
-    site.create_app("old")
-    site.checkpoint("created", site.all_ready)
-    backup = site.status("old")
-    site.operator.stop()
-    site.delete(site.apps, "old")
-    site.create_app("old")
-    site.write_status("old", "velero", backup)
-    site.operator.start(site.side)
-    site.checkpoint("restored", site.all_ready)
-    site.create_app("new")
-    site.checkpoint("added", site.all_ready)
-
-
 @history(Setup("mirror"))
 def leader_task_reads_slow_member(site: Site) -> None:
     site.create(CONFIG_MAP, "wanted", {}, site.create_namespace("member"))

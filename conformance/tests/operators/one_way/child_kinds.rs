@@ -50,7 +50,7 @@ fn refusal_needs_no_operator() {
     let _entered = site.runtime.enter();
     let factory: Factory = site.cluster.factory().unwrap();
     let dbs = Controller::new(factory.informer::<Db>()).field_manager("db-operator").manages_kind::<Engine>();
-    let message = refusal(&site, || dbs.reconcile(complete).may_prune::<StatefulSet>().start());
+    let message = refusal(&site, || dbs.reconcile(complete).owns_status().may_prune::<StatefulSet>().start());
     assert!(message.contains("engines.example.com"), "{message}");
 }
 

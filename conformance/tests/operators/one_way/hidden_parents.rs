@@ -17,7 +17,7 @@ fn refusal(spec: InformerSpec<Db>, declare: fn(Controller<Db>) -> Reconciler<Db>
     let site = Site::simulated();
     let _entered = site.runtime.enter();
     let manager = Manager::new(Client::connect(site.cluster.config()).unwrap(), ManagerOptions::new()).unwrap();
-    let reconciler = declare(Controller::new(manager.factory().informer_with(spec)));
+    let reconciler = declare(Controller::new(manager.factory().informer_with(spec))).owns_status();
     let panic = catch_unwind(AssertUnwindSafe(|| reconciler.start())).err();
     panic.map(|message| *message.downcast::<String>().unwrap()).unwrap_or_default()
 }

@@ -42,9 +42,9 @@ fn create_ready(site: &Site, name: &str) -> Value {
 fn assert_guest_is_refused_until_it_leaves_ready(site: &Site) {
     let theirs = create_ready(site, "theirs");
     site.create("unseen", json!({}));
-    let message = refusal(site, || site.run(&guest::<Parent>(site, |it| it)));
-    for part in ["dbs.example.com", "owns_status", "ParentStatus", "Operator::crd", "without_status", "condition_type"]
-    {
+    // A type with a `ParentStatus` may come from the other operator's crate.
+    let message = refusal(site, || site.run(&guest::<Db>(site, |it| it)));
+    for part in ["dbs.example.com", "owns_status", "Operator::crd", "without_status", "condition_type"] {
         assert!(message.contains(part), "{message}");
     }
 
@@ -62,7 +62,6 @@ fn assert_guest_is_refused_until_it_leaves_ready(site: &Site) {
 fn assert_owner_writes_ready(site: &Site) {
     for (name, operator) in [
         ("by-crd", site.operator().controller_with(dbs::<Parent>, |dbs| dbs.reconcile(fail))),
-        ("by-type", guest::<Db>(site, |it| it)),
         ("by-call", guest::<Parent>(site, Reconciler::owns_status)),
     ] {
         create_ready(site, name);

@@ -77,7 +77,7 @@ impl Scene {
         let factory: Factory = site.cluster.factory().unwrap();
         let dbs = Controller::new(factory.informer::<Db>()).field_manager("db-operator");
         let dbs = dbs.manages_kind::<ConfigMap>().manages_kind::<PersistentVolumeClaim>();
-        let mut reconciler = dbs.reconcile(reconcile).finalizer(FINALIZER, clean_up);
+        let mut reconciler = dbs.reconcile(reconcile).owns_status().finalizer(FINALIZER, clean_up);
         if let Some(deadline) = deadline {
             reconciler = reconciler.cleanup_deadline(deadline);
         }

@@ -64,6 +64,7 @@ fn assert_conflicts_are_refused(site: &Site) {
         (first().sharded(sharding("one"), InformerSpec::new, second), PRUNES),
         (shards("one").sharded(sharding("two"), InformerSpec::new, second), PRUNES),
         (first().controller(|dbs: Controller<Db>| dbs.reconcile(complete)), "overwrite the other's condition Ready"),
+        (first().controller(|dbs| with_map(dbs.field_manager("b"), "b")), "overwrite the other's condition Ready"),
         (first().controller(same_finalizer), "remove the finalizer example.com/a"),
     ] {
         let refusal = refusal(site, operator);
@@ -72,7 +73,8 @@ fn assert_conflicts_are_refused(site: &Site) {
 
     let by_hand = refusal_of(site, |client| {
         let mut manager = Manager::new(client, ManagerOptions::new().handle_signals(false)).unwrap();
-        let start = |dbs: Informer<Db>| _ = with_map(Controller::new(dbs).field_manager("m"), "map").start();
+        let start =
+            |dbs: Informer<Db>| _ = with_map(Controller::new(dbs).field_manager("m"), "map").owns_status().start();
         start(manager.factory().informer());
         manager.sharded(sharding("hand"), InformerSpec::new, move |dbs, _| start(dbs)).unwrap();
         manager
@@ -97,7 +99,9 @@ fn controllers_that_cannot_harm_each_other_start() {
     let in_namespace = |name: &'static str| move || InformerSpec::<Db>::new().namespace(name);
     let everywhere = Operator::new("db-operator", "1").crd(crd());
     for operator in [
-        site.operator().controller(first).controller(|dbs: Controller<Db>| with_map(dbs.field_manager("b"), "b")),
+        site.operator()
+            .controller(first)
+            .controller(|dbs: Controller<Db>| with_map(dbs.field_manager("b"), "b").condition_type("B")),
         site.operator().controller(first).controller(|dbs: Controller<Db>| dbs.reconcile(complete).without_status()),
         site.operator().controller_with(labelled("class=a"), first).controller_with(labelled("class!=a"), first),
         site.operator().controller(of_class("a")).controller(of_class("b")),

@@ -125,6 +125,7 @@ fn assert_corrected_spec_replaces_a_rejected_field(site: &Site) {
                 Ok(End::complete())
             }
         })
+        .owns_status()
     }));
     site.create("rejected", json!({"bucket": "longer than the schema allows"}));
     until("the warning", || site.events("rejected").iter().any(|event| event.starts_with("StatusNotWritten")));

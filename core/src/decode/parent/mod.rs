@@ -32,9 +32,6 @@ const MAX_EDITS: usize = 2_000;
 /// added only in memory, and `ParentStatus` removes it.
 pub(crate) const IGNORE_MISFITS: &str = "informer:ignore-misfits";
 
-/// A member of a status that `ParentStatus` refuses as an unknown variant, and so reveals itself to a probe.
-pub(crate) const IDENTIFY: &str = "informer:identify";
-
 /// The library writes these members of a status whatever the type is, so they must not lock a parent out.
 const LIBRARY_MEMBERS: [&str; 2] = ["conditions", "observedGeneration"];
 
@@ -100,11 +97,6 @@ pub fn decode_status_fields<F: DeserializeOwned>(
 /// True unless the type of `probe` refuses this status.
 pub(crate) fn accepts_status(probe: Probe, status: &Value) -> bool {
     probe(&json!({"status": status})).err().is_none_or(|misfit| !misfit.is_within("/status"))
-}
-
-/// True if the type of `probe` reads its `status` as a `ParentStatus`.
-pub fn has_parent_status(probe: Probe) -> bool {
-    probe(&json!({"status": {IDENTIFY: true}})).is_err_and(|misfit| misfit.unknown_variant.as_deref() == Some(IDENTIFY))
 }
 
 /// Edits the status of a parent that has failed to decode with `error`.

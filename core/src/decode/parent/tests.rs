@@ -183,13 +183,3 @@ fn fitting_reports_an_unknown_or_missing_variant() {
         assert_eq!(variants(json!({"id": "a", "value": "Newer"}), probe), Variants::Invented);
     }
 }
-
-#[test]
-fn parent_status_is_told_from_other_types_of_status() {
-    use crate::operator::ParentStatus;
-    assert!(has_parent_status(probe::<Parent<ParentStatus>>));
-    assert!(has_parent_status(probe::<Parent<Option<ParentStatus<BTreeMap<String, u8>>>>>));
-    assert!(!has_parent_status(probe::<Parent<Value>>));
-    assert!(!has_parent_status(probe::<Parent<Option<With<Phase>>>>));
-    assert!(!has_parent_status(probe::<Value>));
-}

@@ -133,8 +133,8 @@ impl Child {
     /// - [`outlive_parent`](Self::outlive_parent), if the data needs the same values later.
     /// - [`recreate`](Self::recreate), if the Secret is disposable. It goes with the parent, and a lost one is generated again.
     ///
-    /// Without either, the later of the two calls of `apply_child` fails. A Secret that 0.1 has generated causes no
-    /// error, and is treated as if it had `outlive_parent`.
+    /// Without either, the later of the two calls of `apply_child` fails. It does not fail the update of an
+    /// existing StatefulSet, or for a Secret that 0.1 has generated. The Secret is treated as if it had `outlive_parent`.
     ///
     /// See the example on [`Child`].
     pub fn create_only(mut self) -> Self {

@@ -10,6 +10,7 @@ use crate::operator::field_mask::FieldMask;
 use crate::operator::readiness::{IN_PROGRESS, NOT_APPLIED, POD_PROBLEM, RECONCILE_FAILED};
 use crate::operator::ready_notes::ReadyNotes;
 use crate::operator::view::{ConditionView, WorkloadView, condition, metadata};
+use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
 use serde_json::Value;
@@ -47,12 +48,14 @@ pub struct Candidate {
     pub(super) is_canary: bool,
     ready: Value,
     ready_notes_say_waiting: bool,
-    /// See [`ReadyNotes::workloads`].
-    applied_workloads: Option<usize>,
+    /// See [`ReadyNotes::workloads`]. `add_kind` takes its entries.
+    applied_workloads: BTreeMap<String, usize>,
 
     // `add_kind` sets these from the controller's kinds of children. A custom kind may not run Pods after all.
     has_workload_kind: bool,
     has_built_in_workload_kind: bool,
+    /// The sum of `applied_workloads` for these kinds. A release may have dropped another.
+    expected_workloads: usize,
 
     // The reconcile sets these.
     /// Its children in the cache, and those that this reconcile has applied.
@@ -151,6 +154,7 @@ impl Candidate {
     pub fn add_kind(&mut self, resource: &Resource) {
         self.has_workload_kind |= keeps_running(resource);
         self.has_built_in_workload_kind |= keeps_running(resource) && is_built_in_group(&resource.group);
+        self.expected_workloads += self.applied_workloads.remove(&*resource.kind).unwrap_or(0);
     }
 
     /// True if it has no workload; or, if its controller has no such kind, no child but those that were just applied.
@@ -220,7 +224,7 @@ impl Candidate {
     /// loss from before the wait.
     pub(super) fn former_workload_count(&self) -> Option<usize> {
         let existing = self.children.iter().filter(|child| child.is_workload).count();
-        self.applied_workloads.filter(|applied| existing < *applied)
+        Some(self.expected_workloads).filter(|expected| existing < *expected)
     }
 
     /// True if only custom resources without an owner stand for its workloads. The restore may have left out the real one.
@@ -323,4 +327,24 @@ fn is_hold(annotation: &str) -> bool {
 
 pub(crate) fn keeps_running(resource: &Resource) -> bool {
     is_workload(resource) && resource.kind != "Job"
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn workloads_of_a_kind_that_the_release_has_dropped_are_not_missed() {
+        let notes = json!({"type": "ReadyNotes", "message": "1 applied:Deployment=1 applied:Monitor=1"});
+        let parent = json!({"status": {"conditions": [{"type": "Ready"}, notes]}});
+        let deployments = Resource::namespaced("apps", "v1", "deployments", "Deployment");
+        let mut candidate = Candidate::new(&parent, "RolledOut", "Ready");
+        candidate.add_kind(&deployments);
+        candidate.children.push(StoredChild::new("Deployment/web".into(), &deployments, &json!({})));
+        assert_eq!(candidate.former_workload_count(), None);
+
+        candidate.add_kind(&Resource::namespaced("example.com", "v1", "monitors", "Monitor"));
+        assert_eq!(candidate.former_workload_count(), Some(2));
+    }
 }

@@ -1,7 +1,7 @@
 //! [`ParentStatus`]: a ready-made type for the status of a custom resource.
 
 use super::report::with_defaults;
-use crate::decode::parent::{IDENTIFY, IGNORE_MISFITS, Misfits, decode_status_fields};
+use crate::decode::parent::{IGNORE_MISFITS, Misfits, decode_status_fields};
 use crate::object::Condition;
 use crate::object::number::serialize_members;
 use crate::operator::json::to_json;
@@ -16,8 +16,6 @@ use serde_json::{Map, Value};
 /// A field that is not stored yet has its default, so a release can add one. A value that does not fit, such as an enum
 /// variant of a newer release, is an error unless the enum has an `#[serde(other)]` variant. Change the fields with
 /// `cx.report`.
-///
-/// As the `status` of a parent's type, it says that the kind is yours, so a `Reconciler` writes its `Ready`.
 ///
 /// ```
 /// # mod informer_tokio { pub use informer_core::operator::ParentStatus; }
@@ -82,9 +80,6 @@ impl<F> Serialize for ParentStatus<F> {
 impl<'de, F: Default + DeserializeOwned + Serialize> Deserialize<'de> for ParentStatus<F> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let mut stored = Stored::deserialize(deserializer)?;
-        if stored.fields.contains_key(IDENTIFY) {
-            return Err(D::Error::unknown_variant(IDENTIFY, &[]));
-        }
         let misfits = if stored.fields.remove(IGNORE_MISFITS).is_some() { Misfits::Ignore } else { Misfits::Reject };
         if stored.fields.is_empty() {
             return Ok(ParentStatus { stored, fields: F::default() });

@@ -103,6 +103,21 @@ fn secret_that_is_disposable_or_opens_no_retained_claim_keeps_its_owner() {
 }
 
 #[test]
+fn edit_that_retains_the_claims_is_applied_and_keeps_their_password() {
+    let retaining = set(json!({"persistentVolumeClaimRetentionPolicy": {"whenDeleted": "Retain"}}));
+    for (before, after) in both_orders(secret(), deleting_claims()).into_iter().zip(both_orders(secret(), retaining)) {
+        let mut world = World::new(0, scripted());
+        world.play(before);
+        world.play(after);
+        assert_eq!(
+            world.server.get(&set_id())["spec"]["persistentVolumeClaimRetentionPolicy"]["whenDeleted"],
+            "Retain"
+        );
+        assert!(!world.owns_secret());
+    }
+}
+
+#[test]
 fn password_of_an_earlier_release_outlives_its_parent_in_either_order() {
     for set in [set(json!({})), set(json!({})).outlive_parent()] {
         for calls in both_orders(secret(), set) {

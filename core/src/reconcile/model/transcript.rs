@@ -132,6 +132,7 @@ fn subject(limitation: Limitation) -> String {
         Limitation::DroppedFields => "dropped fields".into(),
         Limitation::UnchangedRevision => "an unchanged revision".into(),
         Limitation::Migration => "a refused migration".into(),
+        Limitation::OwnedPassword => "a password with an owner".into(),
         Limitation::UnrecordedInstallation => "a refused record of the installation".into(),
         Limitation::HiddenOwners(kind) => format!("the hidden owners of {}", kind_name(kind)),
     }

@@ -4,7 +4,7 @@
 //! another runtime drives: tokio's connections are kept for each runtime, and an HTTP/1.1 one is driven by its request.
 //!
 //! A renewal then says nothing about whether the replica works. So [`LeaseThread::check_runtime`] fails once the manager's
-//! runtime has run no new task for [`MAX_STALL`], and the Lease expires as it does in an outage.
+//! runtime has made no progress for [`MAX_STALL`], and the Lease expires as it does in an outage.
 
 use super::shared::AsyncFactory;
 use super::task::{BoxFuture, Executor, Spawner};
@@ -12,6 +12,7 @@ use crate::base::error::Error;
 use crate::base::observe::tracing::log_warning;
 use crate::base::sync::stack::stack_size;
 use crate::base::sync::{Arc, OnceLock, Signal, Weak};
+use crate::operators::controller::last_poll::LastPoll;
 use crate::operators::program::Heartbeat;
 use std::time::{Duration, Instant};
 use std::{io, thread};
@@ -103,7 +104,9 @@ impl LeaseThread {
         })?;
         let factory = self.factory.upgrade();
         let runtimes = factory.iter().chain([&self.background]).filter_map(|factory| factory.tasks.runner());
-        Ok(Started { spawner, heartbeats: runtimes.map(Heartbeat::new).collect() })
+        let last_poll = factory.as_ref().map(|factory| LastPoll::of(&factory.core)).unwrap_or_default();
+        let heartbeats = runtimes.map(|spawn| Heartbeat::new(spawn, Arc::clone(&last_poll))).collect();
+        Ok(Started { spawner, heartbeats })
     }
 }
 

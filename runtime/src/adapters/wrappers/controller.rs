@@ -353,7 +353,7 @@ macro_rules! controller_methods {
                 /// manager, if the two share any of these:
                 ///
                 /// - The field manager and a kind of children. Each would prune the other's.
-                /// - The field manager and the type of `Ready`, unless each has `only` or a `filter`.
+                /// - The type of `Ready`, unless each has `only` or a `filter`.
                 /// - A finalizer, unless each has a `filter`.
                 ///
                 /// They may share all of them if their namespaces or selectors exclude each other, as `class=a` and `class=b` do.
@@ -392,7 +392,8 @@ macro_rules! controller_methods {
                 /// counts as 1 and logs a warning. The default of [`start`](Self::start) is 4.
                 ///
                 /// The default of [`reconcile`](Self::reconcile) is 16, of which the backlog takes at most 12. On threads,
-                /// the liveness probe fails once reconciles that are 30 s past their deadline have all 16, or those 12.
+                /// the liveness probe fails once reconciles that are 30 s past their deadline have all 16, or those 12,
+                /// and other keys wait.
                 ///
                 /// The retries of a rollout's canary stay out of the backlog until the canary has completed the new revision.
                 /// Otherwise another parent could get that revision first.

@@ -331,9 +331,8 @@ macro_rules! __reconciler {
 
                 /// States that the parents' custom kind is yours, so that the library writes its `Ready` and `observedGeneration`.
                 ///
-                /// That is implied if the parents' type has a [`ParentStatus`](crate::ParentStatus), or if the `Operator` whose
-                /// `controller`, `controller_with` or `sharded` adds this controller has [the CRD](crate::Operator::crd). A
-                /// `ParentStatus` does not count inside a wrapper such as `Compact`.
+                /// That is implied if the `Operator` whose `controller`, `controller_with` or `sharded` adds this controller has
+                /// [the CRD](crate::Operator::crd). The parents' type shows nothing, because it may come from another operator's crate.
                 ///
                 /// On another operator's kind, call [`without_status`](Self::without_status) or
                 /// [`condition_type`](Self::condition_type) instead. With none of these, the controller does not [start](Self::start).

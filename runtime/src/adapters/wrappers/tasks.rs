@@ -168,7 +168,7 @@ macro_rules! __manager_tasks {
             ///   reconciler blocks its only thread.
             /// - A controller has stopped because one of its informers was stopped.
             /// - On threads, reconciles that are 30 s past their deadline have all 16 workers of a `Reconciler` without a
-            ///   `workers` setting, or all 12 of its backlog.
+            ///   `workers` setting, or all 12 of its backlog, and other keys wait.
             /// - The API server rejects credentials that the process reads only at its start.
             #[doc(alias = "AddHealthzCheck")]
             pub fn add_liveness_check(

@@ -225,12 +225,13 @@ pub enum Observed<'a> {
         /// The condition's message, such as `v1 -> v2`.
         revisions: &'a str,
     },
-    /// Every worker of a controller has a slow reconcile, and other keys wait. Reported with [`SlowReconcile`](Self::SlowReconcile).
+    /// Every worker of a controller or of its backlog has a slow reconcile, and other keys wait. Reported
+    /// with [`SlowReconcile`](Self::SlowReconcile).
     #[non_exhaustive]
     WorkersBusy {
         /// The controller's name.
         controller: &'a str,
-        /// The controller's limit of workers.
+        /// The busy workers.
         workers: usize,
         /// The keys that wait for a worker.
         waiting: usize,

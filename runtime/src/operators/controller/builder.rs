@@ -14,7 +14,7 @@ use crate::informers::workqueue::RateLimiter;
 use crate::operators::reconcile::fleet::Fleet;
 use crate::operators::reconcile::read_source::ReadSource;
 use crate::operators::reconcile::run::Membership;
-use informer_core::__private::decode::{has_parent_status, probe};
+use informer_core::__private::decode::probe;
 use informer_core::__private::reconcile::Policy;
 use informer_core::__private::rollout::RolloutRules;
 use informer_core::controller::{Mapper, Predicate, Readiness, Rollout, itself};
@@ -270,9 +270,6 @@ impl<T: Object> ControllerBuilder<T> {
 
         policy.has_only = self.only.is_some();
         policy.owns_condition |= self.settings.has_own_kind;
-        if has_parent_status(probe::<T>) {
-            policy.claim_status(self.primary.resource());
-        }
         self.settings.deadline.get_or_insert(RECONCILER_DEADLINE);
         // The status of a parent that does not decode has to say why it is not reconciled.
         self.settings.reconcile_undecodable = true;

@@ -8,6 +8,9 @@ use informer_core::time::{Duration, Time};
 /// A few workers with polls of this length delay the watches and every request by seconds.
 const LONG_POLL: Duration = Duration::from_secs(1);
 
+/// Shorter polls cannot add up to a delay that a heartbeat would notice.
+const BLOCKING_POLL: Duration = Duration::from_millis(10);
+
 /// Every reconcile may be affected.
 const WARNING_INTERVAL: Duration = Duration::from_secs(600);
 
@@ -16,6 +19,9 @@ impl ControllerCore {
     pub(super) fn check_poll(&self, key: &Key, started: Time) {
         let now = self.clock.now();
         let duration = now.since(started);
+        if duration > BLOCKING_POLL {
+            self.last_poll.record();
+        }
         if duration <= LONG_POLL {
             return;
         }

@@ -19,6 +19,7 @@ mod held_log;
 mod inferred_owner;
 #[cfg(feature = "metrics")]
 pub(crate) mod key_health;
+pub(crate) mod last_poll;
 #[cfg(feature = "async")]
 mod long_polls;
 mod needs;

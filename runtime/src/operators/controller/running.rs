@@ -80,6 +80,8 @@ pub struct ControllerCore {
     /// Wakes the workers.
     pub(super) signal: Arc<Signal>,
     pub(super) clock: Clock,
+    #[cfg(feature = "async")]
+    pub(super) last_poll: Arc<super::last_poll::LastPoll>,
 
     // The user's code, and the adapter that runs it.
     pub(super) observer: Option<Observer>,

@@ -66,8 +66,14 @@ impl ReconcileScope {
     pub(super) fn record_for_new_leader(&self) {
         let Some(replica) = &self.shared.every_replica else { return };
         let has_skipped_write = self.has_skipped_write.load(Ordering::SeqCst);
-        if self.began_on_standby || has_skipped_write {
+        if !self.began_on_standby && !has_skipped_write {
+            return;
+        }
+        if self.shared.is_standby() {
             replica.record(&self.run.key, has_skipped_write);
+        } else if let Some(controller) = self.controller.upgrade() {
+            // The new leader may have repeated the other keys already.
+            controller.enqueue(self.run.key.clone());
         }
     }
 

@@ -81,15 +81,19 @@ impl ControllerCore {
             self.observe(&Observed::SlowReconcile { controller: &self.name, key: &key, age });
         }
         if let Some(waiting) = waiting {
-            self.observe(&Observed::WorkersBusy { controller: &self.name, workers: self.workers, waiting });
+            let workers = self.state.lock().running.len();
+            self.observe(&Observed::WorkersBusy { controller: &self.name, workers, waiting });
         }
     }
 
-    /// How many keys wait, if every worker has a slow reconcile.
+    /// How many keys wait, if every worker, or every worker of the backlog, has a slow reconcile.
     fn starved_keys(&self) -> Option<usize> {
         let state = self.state.lock();
         let is_slow = |since| self.clock.now().since(since) >= SLOW_RECONCILE;
-        let is_blocked = state.running.len() >= self.workers && state.running.iter().all(|run| is_slow(run.since));
+        let is_blocked = match &state.concurrency {
+            Some(concurrency) => concurrency.is_blocked(self.clock.now(), SLOW_RECONCILE),
+            None => state.running.len() >= self.workers && state.running.iter().all(|run| is_slow(run.since)),
+        };
         Some(state.dispatcher.queue().len()).filter(|waiting| is_blocked && *waiting > 0)
     }
 }

@@ -52,13 +52,16 @@ impl ControllerCore {
         true
     }
 
-    /// True if threads that are well past their deadline have all workers, or all of the backlog's. Only a restart helps.
+    /// True if threads that are well past their deadline have all workers, or all of the backlog's, and keys wait. Only a
+    /// restart helps.
     ///
     /// A limit that the user has chosen does not count, because a few long reconciles may rightly fill that.
     pub(crate) fn is_hung(&self) -> bool {
         let Some(deadline) = self.deadline.filter(|_| !self.cuts_short) else { return false };
         let age = deadline.saturating_add(SLOW_RECONCILE);
-        self.state.lock().concurrency.as_ref().is_some_and(|concurrency| concurrency.is_blocked(self.clock.now(), age))
+        let state = self.state.lock();
+        let is_blocked = state.concurrency.as_ref().is_some_and(|it| it.is_blocked(self.clock.now(), age));
+        is_blocked && !state.dispatcher.queue().is_empty()
     }
 
     fn free_workers(&self, state: &ControllerState) -> usize {

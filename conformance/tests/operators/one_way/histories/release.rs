@@ -90,7 +90,8 @@ impl Process {
 
     fn reconciler(self: &Arc<Self>, dbs: Controller<Db>) -> Reconciler<Db> {
         let process = Arc::clone(self);
-        let reconciler = self.declare(dbs).reconcile(move |db, cx| Arc::clone(&process).reconcile(db, cx));
+        let reconciler =
+            self.declare(dbs).reconcile(move |db, cx| Arc::clone(&process).reconcile(db, cx)).owns_status();
         if self.release.prunes_stateful_sets { reconciler.may_prune::<StatefulSet>() } else { reconciler }
     }
 

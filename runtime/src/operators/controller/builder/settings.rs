@@ -285,6 +285,8 @@ impl Settings {
             cluster_scoped: !resource.namespaced,
             signal,
             clock: factory.clock(),
+            #[cfg(feature = "async")]
+            last_poll: crate::operators::controller::last_poll::LastPoll::of(factory),
             observer: factory.observer(),
             resource: resource.to_string(),
             panics: Arc::clone(factory.panics()),

@@ -260,6 +260,7 @@ impl<'a> ApplyChild<'a> {
             ApplyEvent::RunAfter(delay) => machine.run_after(delay),
             ApplyEvent::NameNotWatched => machine.run_after(NAME_POLL_INTERVAL),
             ApplyEvent::Planned(write) => machine.notify(Notice::Planned(name(), write)),
+            ApplyEvent::PlanWarning(warning) => machine.notify(Notice::PlanWarning(name(), warning)),
             ApplyEvent::Unchecked => {
                 let cause = self.errors.latest_cause();
                 machine.notify(Notice::PlanIncomplete(format!("the dry run of {} failed: {cause}", name())));

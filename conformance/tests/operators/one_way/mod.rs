@@ -6,6 +6,7 @@ mod child_kinds;
 pub(crate) mod claims;
 mod copies;
 mod endings;
+mod exact;
 mod finalizers;
 mod follow_ups;
 mod foreign;

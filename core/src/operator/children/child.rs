@@ -34,8 +34,9 @@ use serde_json::Value;
 /// # Edits by others
 ///
 /// If someone changes or removes one of your fields, or reorders one of your lists, it is restored. What they add, such as a label,
-/// an environment variable or a sidecar, stays, with two exceptions:
+/// an environment variable or a sidecar, stays, with three exceptions:
 ///
+/// - **An [exact](Self::exact) part keeps no addition.** The `spec` of a NetworkPolicy is exact by default.
 /// - **An atomic list or map is one field**, so an addition to it is a change, and is undone. Among those are `args`, `command`,
 ///   `tolerations`, `nodeSelector`, selectors, a Role's `rules`, a binding's `subjects`, an Ingress's `rules`, and a custom
 ///   resource's lists unless its CRD sets `x-kubernetes-list-type`.
@@ -98,6 +99,7 @@ pub(super) struct Options {
     pub(super) keep_nulls: bool,
     pub(super) never_wait: bool,
     pub(super) released: Vec<String>,
+    pub(super) exact: Vec<String>,
     pub(super) immutable: Vec<String>,
 }
 
@@ -328,6 +330,55 @@ impl Child {
     #[doc(alias = "ignoreDifferences", alias = "ignore_changes")]
     pub fn release(mut self, pointer: &str) -> Self {
         self.options.released.push(pointer.into());
+        self
+    }
+
+    /// Removes what others add at `pointer` or below it, such as a key in a ConfigMap's `/data`. The server's defaults
+    /// and [released](Self::release) fields stay.
+    ///
+    /// **The `/spec` of a NetworkPolicy is exact without this option**, unless the child is [shared](Self::shared) or
+    /// [create-only](Self::create_only). An administrator grants further access with a second NetworkPolicy.
+    ///
+    /// `pointer` is written as for [`release`](Self::release). Of the metadata, only `/metadata/labels` can be exact.
+    /// The option is an error for a shared or create-only child.
+    ///
+    /// ```
+    /// # mod informer_tokio { pub use informer_core::controller::Child; }
+    /// use informer_tokio::Child;
+    /// use serde_json::json;
+    ///
+    /// let map = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "web"}, "data": {"mode": "strict"}});
+    /// // Administrators may add the key `notes`, and no other.
+    /// let settings = Child::new(map).exact("/data").release("/data/notes");
+    /// ```
+    ///
+    /// # What is removed
+    ///
+    /// The server records no owner for a default, nor for what an admission webhook or policy adds. So a value that you
+    /// do not state is removed only if one of these shows that it is no default:
+    ///
+    /// - Another field manager owns it, and a dry run of the removal does not bring the same value back.
+    /// - It is a further item in a list that you state, such as a sidecar.
+    /// - It is in the data of a ConfigMap or a Secret, or is a field of a NetworkPolicy's `spec` other than
+    ///   `policyTypes`. State `policyTypes` yourself.
+    ///
+    /// What admission adds anywhere else stays without a report, and so does its change of a value that you state.
+    ///
+    /// A removal is a repair. It takes no slot of a rollout, although it restarts Pods if it changes their template. In
+    /// an exact template, that includes the annotation of `kubectl rollout restart`. A plan shows each removal. If the
+    /// server refuses one, the call fails and names the fields.
+    ///
+    /// Apply an exact child before those that may wait for a rollout, because the reconciler of a waiting parent does
+    /// not come to the later ones.
+    ///
+    /// # If the addition comes back
+    ///
+    /// Removals slow down like [other repairs](Self#edits-by-others), and the parent's `Ready` is false with `Contested`
+    /// meanwhile. If the dry run shows that admission adds the field again, nothing is written. The log names the field,
+    /// and further dry runs slow down to one in 30 s. Exempt the object from the webhook, or release the field.
+    #[doc(alias = "strict", alias = "authoritative")]
+    pub fn exact(mut self, pointer: &str) -> Self {
+        self.options.exact.push(pointer.into());
         self
     }
 

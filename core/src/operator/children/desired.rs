@@ -5,6 +5,7 @@
 use super::bodies::{Bodies, is_aggregated, is_secret};
 use super::child::{Child, Dependents, Options};
 use super::coverage::is_built_in;
+use super::exact::Exact;
 use super::immutable::{ImmutableField, Pointer};
 use super::inherited::{Inherited, InheritedKey};
 use super::marker::{ANNOTATION, OWN_ANNOTATIONS};
@@ -14,7 +15,7 @@ use super::policy::{Lifetime, Policy, Updates};
 use super::release::Released;
 use super::rendered::Rendered;
 use crate::object::{Key, Resource};
-use crate::operator::json::{items, members, normalize, normalize_numbers, remove, text};
+use crate::operator::json::{hash, items, members, normalize, normalize_numbers, remove, text};
 use crate::operator::view::{MetadataView, WorkloadView, metadata, type_of};
 use crate::selector::LabelSelector;
 use alloc::format;
@@ -54,6 +55,8 @@ pub struct Desired {
     pub(super) policy: Policy,
     /// The fields that are left to other managers: those that the options release, and those that always are.
     pub(super) released: Vec<Released>,
+    /// The parts in which others may add nothing.
+    pub(super) exact: Vec<Exact>,
     /// The `ttlSecondsAfterFinished` of a Job that runs once, which is not in the body.
     pub(super) ttl: Option<Value>,
     /// The fields that the options name as immutable.
@@ -87,6 +90,7 @@ impl Desired {
         let ttl = spec.and_then(|spec| remove(spec, "ttlSecondsAfterFinished"));
 
         let released = released(&body, &child.options)?;
+        let exact = exact(&body, &child.options, policy)?;
         let named_fields = named_fields(&body, &child.options)?;
         let with_inherited_keys = (!inherited_keys.is_empty()).then(|| body.clone());
         let (bodies, fingerprint) = Bodies::new(body, policy, &released, parent);
@@ -94,11 +98,12 @@ impl Desired {
             with_inherited_keys.map(|object| Inherited { keys: inherited_keys, object, content_hash: bodies.hash() });
         let desired = Desired {
             key,
-            fingerprint: fingerprint?,
+            fingerprint: fingerprint? ^ scope_of_removals(&exact, &child.options),
             selector: None,
             lease: None,
             policy,
             released,
+            exact,
             ttl,
             named_fields,
             inherited,
@@ -263,6 +268,21 @@ fn released(body: &Value, options: &Options) -> Result<Vec<Released>, String> {
         released.push(Released::parse("/spec/ttlSecondsAfterFinished")?.not_carried());
     }
     Ok(released)
+}
+
+/// The parts in which others may add nothing: those that the options name, and those that are exact by default.
+fn exact(body: &Value, options: &Options, policy: Policy) -> Result<Vec<Exact>, String> {
+    if policy.is_create_only() && !options.exact.is_empty() {
+        return Err("exact needs a child that is updated, and this one has create_only or run_once".into());
+    }
+    let named = options.exact.iter().map(|pointer| Exact::parse(&stored_pointer(pointer, body), body));
+    let default = Exact::by_default(body).filter(|_| !policy.is_create_only());
+    named.chain(default.map(Ok)).collect()
+}
+
+/// A hash of the options that decide what counts as an addition. They can change while the body stays the same.
+fn scope_of_removals(exact: &[Exact], options: &Options) -> u64 {
+    if exact.is_empty() { 0 } else { hash(&json!([options.exact, options.released])) }
 }
 
 fn named_fields(body: &Value, options: &Options) -> Result<Vec<ImmutableField>, String> {

@@ -75,6 +75,19 @@ impl Rewrites {
         writes
     }
 
+    /// Like [`add`](Self::add), for a correction that admission undoes at once. It is reported, and starts the delays.
+    pub(super) fn add_futile(
+        earlier: Option<Self>,
+        now: Time,
+        parent_generation: Option<i64>,
+        rival: Option<Rival>,
+    ) -> Self {
+        let mut writes = Rewrites::add(earlier, now, parent_generation, rival);
+        writes.count = writes.count.max(THRESHOLD);
+        writes.repeats = writes.repeats.max(REPEATS_BEFORE_DELAY);
+        writes
+    }
+
     /// How much longer the correction of this change has to wait, if at all.
     pub fn delay(&self, now: Time, rival: &Rival) -> Option<Duration> {
         let remaining = self.full_delay()?.saturating_sub(now.since(self.last));

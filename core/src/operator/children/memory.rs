@@ -29,6 +29,8 @@ pub struct ChildMemory {
     pub(super) refuses_fields_annotation: bool,
     /// A warning about the keys that it inherits from its parent was logged.
     pub(super) has_warned: bool,
+    /// What the last search for additions has shown, if the child has an exact part.
+    pub(super) exactness: Exactness,
     /// The latest writes in a row.
     pub writes: Option<Rewrites>,
 }
@@ -41,6 +43,17 @@ pub(super) struct UpToDate {
     /// How often the informer had listed. A restored server reuses versions, and makes it list again.
     pub(super) lists: u64,
     pub(super) verified: Verified,
+}
+
+/// Whether the exact parts of a child have additions.
+#[derive(Clone, Copy, Default, PartialEq)]
+pub(super) enum Exactness {
+    /// They have some, or were not searched. So even an unchanged child is searched again.
+    #[default]
+    InDoubt,
+    NoAdditions,
+    /// A dry run has shown that the values with this fingerprint are defaults.
+    OnlyDefaults(u64),
 }
 
 /// Why an apply was refused, if no repair helps. It saves the dry runs when the same apply is refused again.

@@ -8,6 +8,7 @@
 //!
 //! | Term | Meaning |
 //! |---|---|
+//! | [exact] part | A part in which others may add nothing. What they have added there is removed. |
 //! | [marker] | The annotation `informer-child`, which names a child's parent, field manager and content hash |
 //! | [note] | An annotation of the parent, with what must be known about a child when that does not exist |
 //! | released field | A field that is left to other clients. Its value is [carried](carry) over to a new object. |
@@ -27,6 +28,7 @@ mod deletion;
 mod desired;
 mod drift;
 mod escalation;
+mod exact;
 mod fight;
 mod former_parent;
 mod immutable;

@@ -78,6 +78,11 @@ impl Released {
         self.path.strip_from(path).is_some()
     }
 
+    /// True if `path` is this field or a value around it.
+    pub(super) fn is_within(&self, path: &[&str]) -> bool {
+        self.path.is_within(path)
+    }
+
     /// Leaves the field out of `body`.
     pub(super) fn remove_from(&self, body: &mut Value) -> Result<(), String> {
         remove_from(body, &self.path.0).map_err(|why| format!("cannot release \"{}\": {why}", self.path))
@@ -92,6 +97,11 @@ impl Released {
     pub(super) fn preserve(&self, body: &mut Value, live: &Value, owned: &Value) {
         preserve(body, live, FieldSet(owned), &self.path.0);
     }
+}
+
+/// Fails if `path` cannot select the items of a list in `body`.
+pub(super) fn check_selection(body: &Value, path: &Pointer) -> Result<(), &'static str> {
+    remove_from(&mut body.clone(), &path.0)
 }
 
 fn is_selected(item: &Value, segment: &str) -> bool {

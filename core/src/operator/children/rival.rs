@@ -94,6 +94,19 @@ impl Rival {
         }
     }
 
+    /// The client that adds `fields`: the latest of their `owners`.
+    pub(super) fn adding<'a>(fields: &str, owners: impl Iterator<Item = FieldsEntry<'a>>) -> Rival {
+        match owners.max_by_key(|entry| entry.time().text().unwrap_or_default()) {
+            Some(entry) => Rival {
+                client: Client::FieldManager(entry.manager().unwrap_or_default().into()),
+                action: format!("adds {fields}"),
+            },
+            None => {
+                Rival { client: Client::Unknown, action: format!("or an admission webhook or policy adds {fields}") }
+            }
+        }
+    }
+
     /// True if `managedFields` show the other client.
     pub(in crate::operator) fn is_named(&self) -> bool {
         self.client != Client::Unknown

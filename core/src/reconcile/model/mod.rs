@@ -34,6 +34,7 @@ mod rollouts;
 mod safety;
 mod script;
 mod scripted_claims;
+mod scripted_exact;
 mod scripted_passwords;
 mod scripted_pruning;
 mod scripted_retention;

@@ -147,7 +147,7 @@ impl World {
             ApplyRequest::Patch { body, .. } if !is_valid(self.server.get(id), body) => Err(422),
             ApplyRequest::DryRunCreate(body) if !is_valid(&Value::Null, body) => Err(422),
             ApplyRequest::DryRunCreate(body) => Ok(Rc::new(body.clone())),
-            ApplyRequest::Patch { format: PatchFormat::Merge, purpose: Purpose::Probe, body } => {
+            ApplyRequest::Patch { format: PatchFormat::Merge, purpose: Purpose::Probe | Purpose::Rehearsal, body } => {
                 self.server.probe(id, body)
             }
             ApplyRequest::Patch { purpose: Purpose::Addition, .. } => self.server.read(id),

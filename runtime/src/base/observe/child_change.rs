@@ -29,7 +29,8 @@ pub enum ChildAction {
     Recreated,
     /// An existing object became this parent's child.
     Adopted,
-    /// Fields of other clients, or defaults, were removed because the server rejected them beside the desired ones.
+    /// Fields of other clients, or defaults, were removed because the server rejected them beside the desired ones, or
+    /// because they were added to an exact part.
     Repaired,
 }
 

@@ -52,7 +52,7 @@ impl Apply<'_> {
             self.desired.name_lease();
         }
         let step = self.desired.next_step(self.setting.parent, &self.stored, &self.facts());
-        self.take(step)
+        self.remove_before(&step).unwrap_or_else(|| self.take(step))
     }
 
     fn take(&mut self, step: ChildStep) -> ApplyStep {

@@ -109,7 +109,7 @@ pub enum Purpose {
     Write,
     /// As the parent's `repair_manager`.
     Repair,
-    /// As a dry run that fails for an unknown field, because it stands in for an apply.
+    /// As a dry run that fails for an unknown field, because it stands in for an apply or a removal.
     Rehearsal,
     /// As a dry run that ignores unknown fields.
     Probe,
@@ -134,7 +134,7 @@ pub struct Applied {
     pub object: ChildObject,
     /// This call has created or changed it.
     pub was_changed: bool,
-    /// Another client has changed it, and its repair is delayed.
+    /// Another client or admission has changed it, and its repair is delayed.
     pub is_contested: bool,
 }
 
@@ -201,6 +201,8 @@ pub enum ApplyEvent {
     HasExisted { name: String, text: String },
     /// A plan has this write.
     Planned(PlannedWrite),
+    /// A plan shows this warning about the child.
+    PlanWarning(String),
     /// A plan is incomplete, because the last request was refused.
     Unchecked,
     /// A plan is incomplete, because a dry run cannot show how nulls are stored.

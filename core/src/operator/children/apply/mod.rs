@@ -8,9 +8,10 @@
 //!           ├─► adoption: check the former parent and this one ────────────┤
 //!           ├─► job: read or write the note of its success ────────────────┤
 //!           ├─► creation: check that a missing child is not lost ──────────┤
+//!           ├─► removal: take additions out of an exact part ──────────────┤
 //! decide ◄──┴──────────────────────────────────────────────────────────────┘
 //!    ├─► unchanged ─► done
-//!    └─► write ─────► done
+//!    └─► write ─────► removal, if the result has additions ─► done
 //!          └─ refused ─► diagnosis ─┬─► repair ───► decide
 //!                                   ├─► recreate ─► decide
 //!                                   └─► error
@@ -27,6 +28,7 @@ mod io;
 mod job;
 mod plan;
 mod recreate;
+mod removal;
 mod state;
 mod unchanged;
 mod write;
@@ -37,7 +39,7 @@ pub use io::{PatchFormat, PlannedWrite, Purpose, Setting};
 
 use super::annotations::{Annotations, Schema};
 use super::desired::Desired;
-use super::memory::ChildMemory;
+use super::memory::{ChildMemory, Exactness};
 use super::note::{Note, Notes, has_room};
 use super::refusal::Refusal;
 use super::render::Baseline;
@@ -79,6 +81,12 @@ struct Progress {
     has_repaired: bool,
     /// The change of another client that this call undoes, or would undo if that were not delayed.
     rival: Option<Rival>,
+    /// No further removal of additions precedes the apply.
+    is_removal_settled: bool,
+    /// A removal has changed the child.
+    has_removed: bool,
+    /// An exact part has additions that this call leaves.
+    keeps_additions: bool,
     /// Why this call adopts the object.
     adoption: Option<String>,
     /// The server has the parent as the reconciler saw it.
@@ -206,6 +214,7 @@ impl<'a> Apply<'a> {
             (State::Job(state), result) => self.resume_job(state, result),
             (State::Unchanged(state), result) => self.resume_unchanged(state, result),
             (State::Diagnosis(state), result) => self.resume_diagnosis(state, result),
+            (State::Removal(state), result) => self.resume_removal(state, result),
             (State::Recreate(state), result) => self.resume_recreate(state, result),
             (State::Plan(state), result) => self.resume_plan(state, result),
 
@@ -240,6 +249,9 @@ impl<'a> Apply<'a> {
         let (CacheEntry::Present { uid, version }, Some(last)) = (cached, self.history.memory.up_to_date()) else {
             return false;
         };
+        if !self.desired.exact.is_empty() && self.history.memory.exactness == Exactness::InDoubt {
+            return false;
+        }
         let is_same_object = *uid == last.uid && *version == last.version && last.lists == self.setting.lists;
         is_same_object && last.verified.fingerprint == self.desired.fingerprint && !self.desired.runs_once()
     }
@@ -260,10 +272,11 @@ impl<'a> Apply<'a> {
 
     /// Ends the call, after bringing the parent's note up to date.
     fn succeed(&mut self, object: ChildObject) -> ApplyStep {
+        let is_repair_delayed = self.progress.rival.is_some() && self.progress.writes == Writes::None;
         let applied = Applied {
             object,
-            was_changed: self.progress.writes == Writes::Effective,
-            is_contested: self.progress.rival.is_some() && self.progress.writes == Writes::None,
+            was_changed: self.progress.writes == Writes::Effective || self.progress.has_removed,
+            is_contested: is_repair_delayed || self.progress.keeps_additions,
         };
         // The parent keeps released values only until the child is up to date again.
         let has_obsolete_note = self.history.has_noted_values() && self.setting.mode != ApplyMode::ReadOnly;

@@ -105,6 +105,7 @@ impl Apply<'_> {
             self.events.push(ApplyEvent::UncheckedNulls);
         }
         let before = self.before().clone();
+        let after = self.warn_of_lasting_additions(&before, after);
         // The version stays the same in a dry run.
         if before == after {
             return self.succeed(ChildObject::Parsed(after));

@@ -6,7 +6,8 @@ use crate::operator::children::deletion::{Deletion, Proof};
 use crate::operator::children::memory::DiagnosisKey;
 use crate::operator::children::note::Note;
 use crate::operator::children::refusal::Refusal;
-use crate::operator::children::repair::{Diagnoser, ImmutableChange, Repair};
+use crate::operator::children::repair::{Additions, Diagnoser, ImmutableChange, Repair};
+use crate::operator::children::rival::Rival;
 use alloc::boxed::Box;
 use alloc::string::String;
 use serde_json::Value;
@@ -32,6 +33,7 @@ pub(super) enum State {
     Job(JobState),
     Unchanged(UnchangedState),
     Diagnosis(DiagnosisState),
+    Removal(RemovalState),
     Recreate(RecreateState),
     Plan(PlanState),
 }
@@ -79,6 +81,28 @@ pub(super) enum DiagnosisState {
 pub(super) struct OpenDiagnosis {
     pub(super) diagnoser: Box<Diagnoser>,
     pub(super) key: DiagnosisKey,
+}
+
+pub(super) enum RemovalState {
+    /// A dry run of the patch.
+    Checking(Box<Removal>),
+    Removing(Box<Removal>),
+}
+
+/// The removal of the additions to the stored object.
+pub(super) struct Removal {
+    pub(super) additions: Additions,
+    pub(super) rival: Rival,
+    pub(super) moment: Moment,
+}
+
+/// When in a call a removal is made.
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Moment {
+    /// The child needs no other write.
+    Unchanged,
+    BeforeWrite,
+    AfterApply,
 }
 
 pub(super) enum RecreateState {

@@ -2,7 +2,7 @@
 
 use super::state::{RefusedApply, Target};
 use super::{Alteration, PatchFormat, Purpose, State, Writes};
-use super::{Apply, ApplyEvent, ApplyFailure, ApplyMode, ApplyRequest, ApplyStep, ChildObject};
+use super::{Apply, ApplyEvent, ApplyFailure, ApplyMode, ApplyRequest, ApplyStep};
 use crate::object::{Uid, Version};
 use crate::operator::children::drift::Verified;
 use crate::operator::children::fight::Rewrites;
@@ -12,11 +12,15 @@ use crate::operator::children::refusal::Refusal;
 use crate::operator::children::rival::Rival;
 use crate::operator::children::step::Stored;
 use crate::operator::view::metadata;
+use crate::time::Time;
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use serde::Deserialize;
 use serde_json::Value;
+
+/// [`Rewrites::add`] or [`Rewrites::add_futile`].
+type AddWrite = fn(Option<Rewrites>, Time, Option<i64>, Option<Rival>) -> Rewrites;
 
 /// All that is decoded of the response to an apply.
 #[derive(Deserialize)]
@@ -141,13 +145,14 @@ impl Apply<'_> {
             self.progress.writes = Writes::Effective;
         }
         self.remember_up_to_date(&written);
-        self.succeed(ChildObject::Response(response))
+        self.remove_after_apply(response)
     }
 
     pub(super) fn retry_after_conflict(&mut self) -> ApplyStep {
         if self.progress.writes != Writes::Effective {
             self.progress.adoption = None;
         }
+        self.progress.is_removal_settled = false;
         // The patches of a plan were for the older object.
         if self.unpatched.take().is_some() {
             self.progress.has_repaired = false;
@@ -157,19 +162,27 @@ impl Apply<'_> {
 
     /// Remembers that this state of the child is up to date, and reports what this call did to it.
     pub(super) fn remember_up_to_date(&mut self, revision: &Revision) {
+        self.set_up_to_date(revision);
+        self.events.extend(self.progress.adoption.take().map(ApplyEvent::Adopted));
+        if self.progress.writes == Writes::Effective {
+            let rival = self.progress.rival.take();
+            self.count_write(rival, Rewrites::add);
+        }
+    }
+
+    pub(super) fn set_up_to_date(&mut self, revision: &Revision) {
         self.history.memory.set_up_to_date(UpToDate {
             uid: Uid::new(&revision.uid),
             version: Version::new(&revision.resource_version),
             lists: self.setting.lists,
             verified: Verified { fingerprint: self.desired.fingerprint, generation: revision.generation },
         });
-        self.events.extend(self.progress.adoption.take().map(ApplyEvent::Adopted));
-        if self.progress.writes != Writes::Effective {
-            return;
-        }
-        let rival = self.progress.rival.take();
+    }
+
+    /// Adds a write to those in a row, and reports them if they have become too many.
+    pub(super) fn count_write(&mut self, rival: Option<Rival>, add: AddWrite) {
         let description = rival.as_ref().map(ToString::to_string);
-        let writes = Rewrites::add(self.history.memory.writes.take(), self.now, self.setting.parent.generation, rival);
+        let writes = add(self.history.memory.writes.take(), self.now, self.setting.parent.generation, rival);
         if writes.is_newly_flagged() {
             self.events.push(ApplyEvent::Rewritten(description));
         }

@@ -233,7 +233,7 @@ fn merged_order(live_positions: &[Option<usize>], live_count: usize) -> Vec<Item
     order
 }
 
-fn item_segment(index: usize, element: &str, item: Place<'_>) -> PathSegment {
+pub(super) fn item_segment(index: usize, element: &str, item: Place<'_>) -> PathSegment {
     PathSegment::Item { index, element: element.into(), name: text(&item.at.live["name"]).into() }
 }
 
@@ -244,7 +244,7 @@ fn descend<'a>(object: &'a mut Value, path: &[PathSegment]) -> &'a mut Value {
     })
 }
 
-fn remove_paths(mut object: Value, paths: &BTreeSet<Path>) -> Value {
+pub(super) fn remove_paths(mut object: Value, paths: &BTreeSet<Path>) -> Value {
     // From the end, so that no removal moves an item that is still to be removed.
     for (last, above) in paths.iter().rev().filter_map(|path| path.split_last()) {
         match (last, descend(&mut object, above)) {

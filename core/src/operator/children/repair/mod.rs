@@ -3,7 +3,10 @@
 //! An apply keeps what it does not own: another client's port beside ours of the same name, or the defaults of another
 //! strategy. A merge patch can remove those, which is a [`Repair`]. The dry runs update the child to a [`Draft`], the
 //! predicted result of the apply. Each [`Stage`] asks one question, until an answer gives the [`Diagnosis`].
+//!
+//! In an exact part of a child, the [`Additions`] of others are removed although the server accepts them.
 
+mod additions;
 mod compare;
 mod draft;
 mod facts;
@@ -13,6 +16,7 @@ mod path;
 mod place;
 mod search;
 
+pub(super) use additions::{Additions, Obsolete};
 pub(super) use draft::{applied, editable, has_contents};
 pub(super) use facts::Subject;
 pub(super) use own_change::ImmutableChange;

@@ -2,6 +2,7 @@
 
 mod adoption;
 mod copies;
+mod exact;
 mod fights;
 mod lifetimes;
 mod note_room;

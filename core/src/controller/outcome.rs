@@ -104,6 +104,10 @@ impl ReconcileError {
     }
 
     /// Does not retry until something changes. Use it when the object itself is invalid.
+    ///
+    /// A `Reconciler` that writes `Ready` also sets the condition `Stalled`, so that Flux and other users of kstatus stop
+    /// waiting. The next `Ready` without this error removes it. A `Stalled` that the reconciler reports takes precedence,
+    /// and with `condition_type` there is none.
     #[doc(alias = "TerminalError")]
     pub fn give_up(message: impl fmt::Display) -> Self {
         ReconcileError { message: message.to_string(), gives_up: true, min_delay: None }

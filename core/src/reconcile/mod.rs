@@ -58,6 +58,7 @@ mod rollout_reports;
 mod rules;
 mod share;
 mod shared_apply;
+mod stalled;
 mod state;
 mod status;
 mod status_change;

@@ -49,6 +49,8 @@ pub(super) struct ReadyFacts {
     pub(super) conclusion: Option<Condition>,
     /// The conclusion is `Waiting`.
     pub(super) is_waiting: bool,
+    /// The conclusion is a failure that is not retried.
+    pub(super) has_given_up: bool,
 }
 
 impl ReadyFacts {

@@ -6,6 +6,7 @@ use super::diagnose::timer_after;
 use super::machine::Machine;
 use super::ready::{Details, ReadyFacts};
 use super::rollout_reports::report_blockers;
+use crate::controller::Verdict;
 use crate::controller::ending::Conclusion;
 use crate::object::Condition;
 use crate::operator::Readiness;
@@ -35,7 +36,9 @@ pub(super) fn ready_facts(
     let mut ready = details.add_to(ready);
     withhold_progress(machine, cached, conclusion, &mut ready);
     let is_waiting = matches!(conclusion, Conclusion::Waiting(..));
-    ReadyFacts { lost_data, second_installation: second_installation(machine), conclusion: Some(ready), is_waiting }
+    let has_given_up = matches!(conclusion, Conclusion::Failed(Verdict::GiveUp(_)));
+    let second_installation = second_installation(machine);
+    ReadyFacts { lost_data, second_installation, conclusion: Some(ready), is_waiting, has_given_up }
 }
 
 /// The `Ready` of a parent whose child another installation keeps changing. It schedules the run that clears it.

@@ -1,14 +1,15 @@
 //! [`WriteReport`]: writes the status fields and conditions from `cx.report`, and the library's own conditions.
 //!
-//! Those are `Ready`, `ReadyNotes`, and a state of the rollout that has waited for this write. `observedGeneration` is
-//! written only with `Ready`. Only the response shows whether the server drops a field, so a second write may follow
-//! to correct `Ready`.
+//! Those are `Ready`, `ReadyNotes`, `Stalled`, and a state of the rollout that has waited for this write.
+//! `observedGeneration` is written only with `Ready`. Only the response shows whether the server drops a field, so a
+//! second write may follow to correct `Ready`.
 
 use super::caches::{Cached, ChildRef};
 use super::failure::Failure;
 use super::inputs::input_record;
 use super::machine::{Machine, Procedure, StepResult};
 use super::ready::{ReadyFacts, decide_ready};
+use super::stalled::decide_stalled;
 use super::status::WriteStatus;
 use crate::controller::Verdict;
 use crate::controller::ending::Conclusion;
@@ -71,7 +72,7 @@ impl<'a> WriteReport<'a> {
         WriteStatus::start(machine, update, self.cached)
     }
 
-    /// `Ready` and `ReadyNotes`, or nothing if `Ready` stays as it is.
+    /// `Ready`, `ReadyNotes` and `Stalled`, or nothing if `Ready` stays as it is.
     fn ready_conditions(&self, machine: &Machine<'_>) -> Result<Vec<Condition>, Failure> {
         if !machine.rules.writes_ready() || machine.run.is_deselected() {
             return Ok(Vec::new());
@@ -87,7 +88,8 @@ impl<'a> WriteReport<'a> {
             workloads: self.workload_counts(machine)?,
         };
         let notes = notes.beside(&ready.condition);
-        Ok([ready.condition, notes].into())
+        let stalled = decide_stalled(&self.facts, &self.report, machine.rules.ready_type());
+        Ok([ready.condition, notes].into_iter().chain(stalled).collect())
     }
 
     /// See [`ReadyNotes::workloads`]. Only a complete reconcile changes it.

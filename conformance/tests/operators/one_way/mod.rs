@@ -38,6 +38,7 @@ mod rollbacks;
 mod runtimes;
 mod shapes;
 mod shard_setups;
+mod stalled;
 mod standbys;
 mod statuses;
 mod stuck_pods;

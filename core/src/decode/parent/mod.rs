@@ -179,7 +179,7 @@ fn with_fitting_status(mut parent: Value, probe: Probe) -> Option<Value> {
 
 /// False for what a failed first reconcile and the CRD's defaults leave. A reconciler may take any status for a finished setup.
 fn is_needed(name: &str, value: &Value) -> bool {
-    let is_ready = |condition: &Value| condition["type"] == "Ready" || condition["type"] == "ReadyNotes";
+    let is_ready = |condition: &Value| matches!(condition["type"].as_str(), Some("Ready" | "ReadyNotes" | "Stalled"));
     let has_only_ready = name == "conditions" && value.as_array().is_some_and(|all| all.iter().all(is_ready));
     !has_only_ready && !stand_ins().contains(value)
 }

@@ -11,9 +11,22 @@ use serde_json::{Value, json};
 #[derive(Default)]
 pub(super) struct ConditionChanges {
     wanted: Vec<Value>,
-    removed_types: Vec<String>,
+    removed: Vec<Removed>,
     /// A condition that is added, or gets its generation, but never replaces one that says something else.
     refreshed: Option<Value>,
+}
+
+/// A condition to remove.
+struct Removed {
+    type_: String,
+    /// Unless this is empty, a condition with another reason stays.
+    reason: String,
+}
+
+impl Removed {
+    fn matches(&self, stored: ConditionView<'_>) -> bool {
+        stored.has_type(&self.type_) && (self.reason.is_empty() || stored.reason() == self.reason)
+    }
 }
 
 impl ConditionChanges {
@@ -23,7 +36,7 @@ impl ConditionChanges {
         for mut condition in conditions {
             changes.leave(&condition.type_);
             if condition.is_absent {
-                changes.removed_types.push(condition.type_);
+                changes.removed.push(Removed { type_: condition.type_, reason: condition.reason });
             } else {
                 condition.last_transition_time = None;
                 changes.wanted.push(json!(condition.observed_generation(generation)));
@@ -39,26 +52,32 @@ impl ConditionChanges {
     /// Neither sets nor removes the condition of this type.
     fn leave(&mut self, type_: &str) {
         self.wanted.retain(|wanted| !ConditionView(wanted).has_type(type_));
-        self.removed_types.retain(|removed| removed != type_);
+        self.removed.retain(|removed| removed.type_ != type_);
     }
 
     pub(super) fn fingerprint(&self) -> u64 {
-        hash(&json!([self.wanted, self.removed_types]))
+        let removed = Value::from_iter(self.removed.iter().map(|removed| json!([removed.type_, removed.reason])));
+        hash(&json!([self.wanted, removed]))
     }
 
     /// Each type with its wanted condition, which is null for one to remove.
     pub(super) fn stated(&self) -> impl Iterator<Item = (&str, &Value)> {
         let wanted = self.wanted.iter().map(|wanted| (ConditionView(wanted).type_(), wanted));
-        wanted.chain(self.removed_types.iter().map(|removed| (removed.as_str(), &Value::Null)))
+        wanted.chain(self.removed.iter().map(|removed| (removed.type_.as_str(), &Value::Null)))
     }
 
     /// The [stated](Self::stated) types that [`apply`](Self::apply) changes in the list `stored`.
     pub(super) fn differing(&self, stored: &Value) -> impl Iterator<Item = &str> {
         let differs = |(name, wanted): &(&str, &Value)| match Conditions(stored).find(name) {
-            Some(stored) => wanted.is_null() || !is_as_wanted(stored.0, wanted),
+            Some(stored) if wanted.is_null() => self.removes(stored),
+            Some(stored) => !is_as_wanted(stored.0, wanted),
             None => !wanted.is_null(),
         };
         self.stated().filter(differs).map(|(name, _)| name)
+    }
+
+    fn removes(&self, stored: ConditionView<'_>) -> bool {
+        self.removed.iter().any(|removed| removed.matches(stored))
     }
 
     /// True if the server may have a condition to remove, although the type of `cached` shows no conditions.
@@ -69,14 +88,13 @@ impl ConditionChanges {
         let is_metadata_only = type_of(cached).kind() == "PartialObjectMetadata";
         let may_exist = has_owner || are_owners_unknown || is_metadata_only;
         let shows_none = conditions(cached).iter().next().is_none();
-        !self.removed_types.is_empty() && shows_none && may_exist
+        !self.removed.is_empty() && shows_none && may_exist
     }
 
     /// The merge patch of the list `stored`: the new list, or null if that is empty. `None` if nothing changes.
     pub(super) fn apply(&self, stored: &Value, now: &str) -> Option<Value> {
         let mut conditions = items(stored).to_vec();
-        conditions
-            .retain(|condition| !self.removed_types.iter().any(|removed| ConditionView(condition).has_type(removed)));
+        conditions.retain(|condition| !self.removes(ConditionView(condition)));
         let refreshed = self.refreshed.iter().filter(|refreshed| !is_contradicted(refreshed, items(stored)));
         for wanted in refreshed.chain(&self.wanted) {
             set_condition(&mut conditions, wanted, now);

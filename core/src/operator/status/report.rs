@@ -168,6 +168,11 @@ impl StatusReport {
         self.conditions.iter().find(|own| own.type_ == ready_type && !own.is_true() && !own.is_absent)
     }
 
+    /// True if the reconciler has set or removed the condition of this type.
+    pub(crate) fn has_condition(&self, type_: &str) -> bool {
+        self.conditions.iter().any(|condition| condition.type_ == type_)
+    }
+
     /// The write of this report, with the library's conditions in place of the reported one of `ready_type`.
     pub fn update(&self, parent: &Parent, ready_type: &str, library: Vec<Condition>) -> StatusUpdate {
         let reported = self.conditions.iter().filter(|condition| condition.type_ != ready_type).cloned();

@@ -40,6 +40,7 @@ mod scripted_pruning;
 mod scripted_retention;
 mod scripted_scaling;
 mod scripted_sharing;
+mod scripted_stalled;
 mod scripted_status;
 mod scripted_tasks;
 mod scripted_teardown;

@@ -44,6 +44,7 @@ pub(super) enum Mishap {
     Fails,
     /// It fails after it has applied its children.
     FailsLate,
+    GivesUp,
     Panics,
     Waits,
     Pauses,
@@ -74,6 +75,7 @@ impl Reconciler {
         match self.mishap {
             _ if spec.is_paused => return Ok(End::paused()),
             Some(Mishap::Fails) => return Err(Verdict::Retry("it does not work".into())),
+            Some(Mishap::GivesUp) => return Err(Verdict::GiveUp("it cannot work".into())),
             Some(Mishap::Panics) => return Err(Verdict::Panicked("a bug".into())),
             Some(Mishap::Waits) => return Ok(End::waiting("Busy", "").requeue_after(SECOND)),
             Some(Mishap::Pauses) => return Ok(End::paused().requeue_after(SECOND)),

@@ -134,6 +134,8 @@ fn check_ready(run: &Run, witness: &Witness, Change { id, old, new, .. }: &Chang
     let name = id.key.name();
     let before = ready(old);
     let after = ready(new);
+    let has_given_up = items(&new["status"]["conditions"]).iter().any(|condition| condition["reason"] == "GaveUp");
+    assert!(!has_given_up || after["status"] == "False", "safety: {name} is stalled beside {after}");
     let is_news = ["status", "observedGeneration"].iter().any(|member| before[member] != after[member]);
     // `assert_truth` judges the `Ready` of a parent that waits for its turn.
     if after["status"] == "True" && is_news && !run.reconcile.borrow().awaits_rollout() {

@@ -206,6 +206,7 @@ pub mod plan {
 pub mod readiness {
     pub use crate::operator::readiness::{
         Clocks, Judge, READINESS_FIELDS, RECONCILE_FAILED, ReadinessMemory, ReadinessRule, StatusSchema,
+        check_status_is_unread, differs_only_in_status,
     };
 }
 

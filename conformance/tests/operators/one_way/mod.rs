@@ -12,6 +12,7 @@ mod follow_ups;
 mod foreign;
 mod hidden_parents;
 mod histories;
+mod ignored_statuses;
 mod installations;
 mod leaks;
 mod left_tasks;

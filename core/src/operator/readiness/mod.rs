@@ -10,6 +10,7 @@
 mod built_in;
 mod custom;
 mod evidence;
+mod ignored;
 mod image;
 mod judge;
 mod known_kinds;
@@ -20,6 +21,7 @@ mod status;
 #[cfg(test)]
 mod tests;
 
+pub use ignored::{check_status_is_unread, differs_only_in_status};
 pub use judge::{Judge, READINESS_FIELDS};
 pub use memory::{Clocks, ReadinessMemory};
 pub use schema::StatusSchema;

@@ -189,6 +189,24 @@ macro_rules! controller_methods {
                     self
                 }
 
+                /// Runs no reconcile if only the status of a child of this resource has changed, as that of a
+                /// ResourceQuota does with each Pod: `.ignores_status(ResourceQuota::resource())`.
+                ///
+                /// Use it only if the reconciler does not read that status from the result of `apply_child`. A
+                /// change of `status.observedGeneration` still runs the parent, and so does a change of an object
+                /// that it has read with `read` or `fetch`.
+                ///
+                /// # Panics
+                ///
+                /// The controller's start panics if the kind is not managed or is cached as metadata only, and if
+                /// `Ready` depends on the status. It does for workloads, Pods, Jobs, Services, claims, most custom
+                /// kinds, and any kind with [`ready_when`](Self::ready_when).
+                #[must_use]
+                pub fn ignores_status(mut self, resource: $crate::adapters::exports::Resource) -> Self {
+                    self.builder = self.builder.ignores_status(resource);
+                    self
+                }
+
                 /// Returns the informer of `spec` in this controller's namespaces, to pass to [`manages`](Self::manages),
                 /// [`reads`](Self::reads) or [`watches`](Self::watches). All shards share the informer, unless it has a
                 /// [`filter`](crate::InformerSpec::filter).

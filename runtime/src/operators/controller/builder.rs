@@ -170,6 +170,12 @@ impl<T: Object> ControllerBuilder<T> {
         self
     }
 
+    /// Drops the changes of a kind of children that concern only the status.
+    pub fn ignores_status(mut self, resource: Resource) -> Self {
+        self.settings.ignored_statuses.push(resource);
+        self
+    }
+
     /// Limits how many parents change at once.
     pub fn rollout(mut self, settings: Rollout) -> Self
     where

@@ -25,11 +25,13 @@ use crate::base::sync::{Arc, Mutex};
 use crate::informers::handler::{HandlerLoop, HandlerOptions, NonBlocking, Registration};
 use crate::informers::informer::{AnyCache, ForAdapters, InformerHandle};
 use informer_core::__private::controller::Dependencies;
+use informer_core::__private::readiness::differs_only_in_status;
 use informer_core::controller::{Keys, Mapper, Predicate, Vote, controller_of, itself, owners_of};
 use informer_core::listener::{Cause, Notification};
 use informer_core::queue::Priority;
 use informer_core::store::QuarantineChange;
 use informer_core::{LossyObjectMeta, Object};
+use serde::Serialize;
 
 /// All must pass.
 pub(super) type Predicates<T> = Vec<CatchDropPanic<Box<dyn Predicate<T>>>>;
@@ -116,13 +118,31 @@ pub(super) fn selection<T: Object>(
 }
 
 /// Attaches the informer of a kind of children of the objects in `parents`.
-pub(super) fn children<T: Object>(
+pub(super) fn children<T: Object + Serialize>(
     informer: &InformerHandle<T>,
     context: SourceContext,
     waiting: Arc<Mutex<Dependencies>>,
+    ignores_status: bool,
     parents: Arc<dyn AnyCache>,
 ) -> Attached {
-    map_to_owners(informer, context.with_role(SourceRole::Children { waiting }), Vec::new(), parents)
+    let mut predicates: Predicates<T> = Vec::new();
+    if ignores_status {
+        predicates.push(CatchDropPanic::new(Box::new(NotOnlyStatus)));
+    }
+    map_to_owners(informer, context.with_role(SourceRole::Children { waiting }), predicates, parents)
+}
+
+/// Drops the updates that change only the status.
+struct NotOnlyStatus;
+
+impl<T: Object + Serialize> Predicate<T> for NotOnlyStatus {
+    fn passes(&self, event: &Notification<T>) -> bool {
+        !matches!(event, Notification::Updated { old, new, .. } if differs_only_in_status(&**old, &**new))
+    }
+
+    fn only_filters_updates(&self) -> bool {
+        true
+    }
 }
 
 /// Attaches an informer of objects that those in `owners` own.
@@ -223,14 +243,20 @@ fn attach<T: Object>(
     let mapper = CatchDropPanic::new(mapper);
     let resource = informer.resource().clone();
     let (registration, handler) = informer.handler(options, move |event: &Notification<T>| {
-        // The library acts on every event, even one that a predicate drops.
+        let passes = || predicates.iter().all(|predicate| predicate.passes(event));
+        // The only predicate of children is the library's, and what it drops concerns no key that waits for them.
+        let is_child = matches!(context.role, SourceRole::Children { .. });
+        if is_child && !passes() {
+            return;
+        }
+        // The library acts on every other event, even one that a predicate drops.
         match &context.role {
             SourceRole::Parents => context.parent_changed(event),
             SourceRole::Children { waiting } => context.child_changed(waiting, &resource, event),
             SourceRole::Owned | SourceRole::Related => {}
         }
         let update = context.parent_update(event);
-        if !predicates.iter().all(|predicate| predicate.passes(event)) {
+        if !is_child && !passes() {
             return;
         }
         if let (SourceRole::Parents, Some(update)) = (&context.role, &update) {

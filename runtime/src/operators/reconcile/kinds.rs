@@ -28,6 +28,8 @@ pub(crate) struct ChildKind {
     pub(crate) cache: Arc<dyn AnyCache>,
     /// The keys to reconcile when an object changes that has no owner reference to them.
     pub(crate) waiting: Arc<Mutex<Dependencies>>,
+    /// Set if a change of only the status runs no parent. It may be declared after the kind.
+    pub(crate) ignores_status: Arc<OnceLock<()>>,
     /// Set for the StatefulSets of a `Reconciler`.
     pub(crate) claims: Option<Claims>,
     /// Judges the readiness of the children.
@@ -58,6 +60,7 @@ pub(crate) fn child_kind<K: Object + Serialize>(informer: &InformerHandle<K>) ->
         resource: resource.clone(),
         cache: informer.0.clone(),
         waiting: Arc::new(Mutex::new(Dependencies::new(random_seed()))),
+        ignores_status: Arc::new(OnceLock::new()),
         claims: None,
         tracker: Arc::new(Tracker { resource, memory: Mutex::default(), is_explored, owner: OnceLock::new() }),
         objects: Box::new(informer.clone()),

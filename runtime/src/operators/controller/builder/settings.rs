@@ -32,8 +32,8 @@ use crate::operators::reconcile::read_source::{ReadSource, Stamp};
 use crate::operators::reconcile::state::OperatorState;
 use informer_core::__private::children::can_be_child;
 use informer_core::__private::controller::{Admission, Concurrency};
-use informer_core::__private::readiness::ReadinessRule;
-use informer_core::__private::reconcile::{Installation, Policy, Rules, is_stateful_set};
+use informer_core::__private::readiness::{ReadinessRule, check_status_is_unread};
+use informer_core::__private::reconcile::{ChildCache, Installation, Policy, Rules, is_stateful_set};
 use informer_core::controller::{Controller, ControllerConfig};
 use informer_core::operator::Need;
 use informer_core::time::Duration;
@@ -59,6 +59,7 @@ pub(super) struct Settings {
     pub(super) is_for_kube: bool,
     pub(super) field_manager: Option<Arc<str>>,
     pub(super) readiness_rules: Vec<(Resource, ReadinessRule)>,
+    pub(super) ignored_statuses: Vec<Resource>,
     pub(super) supports_plan: bool,
     pub(super) needs: Vec<Need>,
     pub(super) namespaces: Option<BTreeSet<String>>,
@@ -143,8 +144,11 @@ impl Settings {
     ) {
         let kind = child_kind(informer);
         let waiting = Arc::clone(&kind.waiting);
+        let ignores_status = Arc::clone(&kind.ignores_status);
         self.child_kinds.push(kind);
-        self.add_source(informer, |informer, context| source::children(informer, context, waiting, primary));
+        self.add_source(informer, move |informer, context| {
+            source::children(informer, context, waiting, ignores_status.get().is_some(), primary)
+        });
     }
 
     /// Like [`add_children`](Self::add_children), with an informer that caches the JSON of what can be a child.
@@ -231,6 +235,32 @@ impl Settings {
         }
     }
 
+    /// Marks the kinds of `ignores_status`, and panics for one that cannot have it.
+    fn ignore_statuses(&self) {
+        for resource in &self.ignored_statuses {
+            if let Err(why) = self.ignore_status(resource) {
+                panic!("controller {}: {why}", self.name);
+            }
+        }
+    }
+
+    fn ignore_status(&self, resource: &Resource) -> Result<(), String> {
+        let is_same = |other: &Resource| other.group == resource.group && other.plural == resource.plural;
+        let kinds = Vec::from_iter(self.child_kinds.iter().filter(|kind| is_same(&kind.resource)));
+        if kinds.is_empty() {
+            return Err(format!("it ignores the status of {resource}, but does not manage that; call manages_kind"));
+        }
+        let rule = self.readiness_rules.iter().find(|(other, _)| is_same(other)).map(|(_, rule)| rule);
+        for kind in kinds {
+            check_status_is_unread(&kind.resource, rule)?;
+            if kind.is_metadata_only() {
+                return Err(format!("it ignores the status of {resource}, but caches only metadata; use manages_kind"));
+            }
+            kind.ignores_status.get_or_init(|| ());
+        }
+        Ok(())
+    }
+
     fn needs_operator_state(&self, factory: &FactoryCore) -> bool {
         self.field_manager.is_some() || self.policy.is_some() || !self.reads.is_empty() || factory.records_runs
     }
@@ -245,6 +275,7 @@ impl Settings {
         let parent_cache = Arc::clone(&parents.cache);
         let shard = parent_cache.shard();
         self.check_every_replica(shard.is_some());
+        self.ignore_statuses();
         self.resolve_timeouts();
         let workers = self.worker_count();
         let concurrency = self.limits_backlog().then(Concurrency::default);

@@ -328,7 +328,17 @@ fn secret_of_a_held_pod_takes_no_second_slot_while_its_workload_is_skipped() {
 /// A parent with a StatefulSet and three custom children, whose rollout admits nobody.
 fn with_databases() -> World {
     let spec = Spec { databases: [true; 3], ..Spec::default() };
-    World::new(1, Setup { parents: 1, spec, has_databases: true, max_parents: Some(0), ..Setup::default() })
+    World::new(
+        1,
+        Setup {
+            parents: 1,
+            spec,
+            has_databases: true,
+            may_prune_databases: true,
+            max_parents: Some(0),
+            ..Setup::default()
+        },
+    )
 }
 
 #[test]
@@ -345,7 +355,7 @@ fn workload_that_is_deleted_before_the_wait_is_missed_beside_custom_children() {
 #[test]
 fn parent_that_has_dropped_a_custom_child_waits_and_is_ready() {
     let mut world = with_databases();
-    world.happen(Incident::ToggleDatabase(Database::Stateless), 0);
+    world.happen(Incident::ToggleDatabase(Database::Cache), 0);
     world.run_for(HOUR);
     world.deploy(Release { config: 2, ..NEXT });
     world.run_for(60);

@@ -7,7 +7,8 @@ const OPEN: &str = r#"{"spec":{"egress":[{}]}}"#;
 
 async fn reconcile(db: Obj<Db>, cx: Context<Db>) -> Result<End, ReconcileError> {
     let spec = json!({"podSelector": {}, "policyTypes": ["Ingress", "Egress"]});
-    for (name, spec) in [("isolation", spec), ("defaults", json!({"ingress": [{"ports": [{"port": 80}]}]}))] {
+    let rules = json!([{"ports": [{"port": 80}]}]);
+    for (name, spec) in [("isolation", spec), ("defaults", json!({"ingress": rules, "egress": rules}))] {
         let metadata = json!({"name": name});
         let policy =
             json!({"apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy", "metadata": metadata, "spec": spec});
@@ -96,6 +97,32 @@ mod live {
         assert_additions_are_planned_and_removed(&site, |resource, name, patch| {
             kubectl(&site, &format!("patch {resource} {name} --type merge -p {patch}"));
         });
+    }
+
+    #[test]
+    #[ignore = "needs a live cluster"]
+    fn kubectl_cannot_open_a_policy_by_its_types_or_under_our_name() {
+        let site = Site::live("exact-types");
+        let _running = site.run(&operator(&site));
+        site.create("db", json!({}));
+        site.await_ready("db", "True Ready");
+        let spec = || site.get("networkpolicies", "defaults")["spec"].take();
+        let original = spec();
+        assert_eq!(original["policyTypes"], json!(["Ingress", "Egress"]));
+        for type_ in ["Ingress", "Egress"] {
+            let patch = json!({"spec": {"egress": null, "policyTypes": [type_]}});
+            kubectl(&site, &format!("patch networkpolicy defaults --type merge -p {patch}"));
+            until(type_, || spec() == original);
+        }
+
+        let mut policy = site.get("networkpolicies", "isolation");
+        policy["spec"]["egress"] = json!([{}]);
+        policy["metadata"]["managedFields"] = Value::Null;
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, policy.to_string()).unwrap();
+        kubectl(&site, &format!("apply --server-side --field-manager=db-operator -f {}", file.path().display()));
+        until("the policy to be closed", || !is_open(&site));
+        site.await_ready("db", "True Ready");
     }
 
     #[test]

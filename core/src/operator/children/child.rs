@@ -337,7 +337,8 @@ impl Child {
     /// and [released](Self::release) fields stay.
     ///
     /// **The `/spec` of a NetworkPolicy is exact without this option**, unless the child is [shared](Self::shared) or
-    /// [create-only](Self::create_only). An administrator grants further access with a second NetworkPolicy.
+    /// [create-only](Self::create_only). An administrator adds rules or types with a second NetworkPolicy. If another
+    /// controller shares fields of the policy, its owner has to release them.
     ///
     /// `pointer` is written as for [`release`](Self::release). Of the metadata, only `/metadata/labels` can be exact.
     /// The option is an error for a shared or create-only child.
@@ -359,8 +360,8 @@ impl Child {
     ///
     /// - Another field manager owns it, and a dry run of the removal does not bring the same value back.
     /// - It is a further item in a list that you state, such as a sidecar.
-    /// - It is in the data of a ConfigMap or a Secret, or is a field of a NetworkPolicy's `spec` other than
-    ///   `policyTypes`. State `policyTypes` yourself.
+    /// - It is in the data of a ConfigMap or a Secret, or is a field of a NetworkPolicy's `spec`. For
+    ///   `policyTypes`, that holds if it lacks a type that your rules imply.
     ///
     /// What admission adds anywhere else stays without a report, and so does its change of a value that you state.
     ///

@@ -2,6 +2,7 @@
 
 use super::immutable::Pointer;
 use super::release::check_selection;
+use crate::operator::json::items;
 use crate::operator::view::type_of;
 use alloc::format;
 use alloc::string::String;
@@ -47,16 +48,24 @@ impl Exact {
     }
 }
 
-/// True if the kind of `body` is known to have no default like `value` at `path`.
-pub(super) fn is_never_default(body: &Value, path: &[&str], value: &Value) -> bool {
+/// True if the kind of `body` is known to have no default like `value`, which the `live` object has at `path`.
+pub(super) fn is_never_default(body: &Value, live: &Value, path: &[&str], value: &Value) -> bool {
     let has_data = ["ConfigMap", "Secret"].iter().any(|kind| type_of(body).is("v1", kind));
     match path {
         ["data" | "binaryData", ..] => has_data,
-        ["spec", "policyTypes"] => false,
+        ["spec", "policyTypes"] => is_network_policy(body) && lacks_policy_type(body, live),
         // The server writes a missing `podSelector` as `{}`.
         ["spec", _] => is_network_policy(body) && value.as_object().is_none_or(|fields| !fields.is_empty()),
         _ => false,
     }
+}
+
+/// The server defaults `policyTypes` to `Ingress`, and adds `Egress` if there are such rules. It never corrects a stored
+/// value, and ignores the rules of a type that is missing.
+fn lacks_policy_type(body: &Value, live: &Value) -> bool {
+    let has_egress_rules = |policy: &Value| !items(&policy["spec"]["egress"]).is_empty();
+    let lacks = |type_: &str| !items(&live["spec"]["policyTypes"]).iter().any(|it| it == type_);
+    lacks("Ingress") || (lacks("Egress") && has_egress_rules(body) && has_egress_rules(live))
 }
 
 fn is_network_policy(body: &Value) -> bool {

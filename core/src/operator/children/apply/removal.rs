@@ -51,7 +51,7 @@ impl Apply<'_> {
             return Some(self.read());
         }
         match self.setting.mode {
-            ApplyMode::Plan => self.rehearse_removal(moment),
+            ApplyMode::Plan => self.rehearse_removal(),
             ApplyMode::Write if Relation::is_marked(self.stored(), self.setting.parent) => self.begin_removal(moment),
             // An object that is being adopted loses nothing before the apply has made it ours.
             ApplyMode::Write | ApplyMode::ReadOnly => {
@@ -108,9 +108,8 @@ impl Apply<'_> {
     }
 
     /// A plan has one dry run for the removal and the apply, so it also removes what a run would after the apply.
-    fn rehearse_removal(&mut self, moment: Moment) -> Option<ApplyStep> {
-        let obsolete = if moment == Moment::BeforeWrite { Obsolete::Included } else { Obsolete::LeftToApply };
-        let additions = self.additions_in(self.stored(), obsolete);
+    fn rehearse_removal(&mut self) -> Option<ApplyStep> {
+        let additions = self.additions_in(self.stored(), Obsolete::Included);
         if additions.is_empty() {
             return None;
         }
@@ -124,7 +123,7 @@ impl Apply<'_> {
 
     /// Returns `None` if the stored object has no additions, or if their removal is delayed.
     fn begin_removal(&mut self, moment: Moment) -> Option<ApplyStep> {
-        let additions = self.additions_in(self.stored(), Obsolete::LeftToApply);
+        let additions = self.additions_in(self.stored(), obsolete_at(moment));
         self.progress.keeps_additions = false;
         if additions.is_empty() {
             self.history.memory.exactness = Exactness::NoAdditions;
@@ -156,7 +155,7 @@ impl Apply<'_> {
     }
 
     fn removal_checked(&mut self, removal: Box<Removal>, after: &Value) -> ApplyStep {
-        if removal.additions.are_reduced_to(&self.additions_in(after, Obsolete::LeftToApply)) {
+        if removal.additions.are_reduced_to(&self.additions_in(after, obsolete_at(removal.moment))) {
             self.history.memory.begin_write();
             self.events.push(ApplyEvent::Writing(Alteration::Repair));
             let body = removal.additions.removal(self.stored());
@@ -206,5 +205,12 @@ impl Apply<'_> {
             Ok(()) => self.begin_removal(moment).unwrap_or_else(|| self.return_stored()),
             Err(failure) => ApplyStep::Fail(failure),
         }
+    }
+}
+
+fn obsolete_at(moment: Moment) -> Obsolete {
+    match moment {
+        Moment::BeforeWrite => Obsolete::LeftToApply,
+        Moment::Unchanged | Moment::AfterApply => Obsolete::Included,
     }
 }

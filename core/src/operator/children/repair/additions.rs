@@ -6,7 +6,7 @@
 //! | The value | Is |
 //! |---|---|
 //! | is released | kept |
-//! | is still ours, because we have stated it before | left to the apply |
+//! | is still ours, because we have stated it before | left to the apply, if one follows |
 //! | cannot be a default: its kind [has none there](is_never_default), or it is a further item in a list that we state | an addition |
 //! | has another owner | an addition, or a default that was recorded with that client's write, as in a restore |
 //! | is any other | kept, because it may be a default |
@@ -50,7 +50,7 @@ struct Addition {
 #[derive(Clone, Copy, PartialEq)]
 pub(in crate::operator::children) enum Obsolete {
     LeftToApply,
-    /// Finds those that the apply would leave, because another client owns them too.
+    /// Finds those that no apply removes: another client owns them too, or has written them under our name.
     Included,
 }
 
@@ -68,7 +68,7 @@ impl Additions {
         let owners = FieldOwners { ours, others: metadata(live).fields_owned_by(|entry| is_other(entry, parent)) };
         let all = union(managed_fields(live));
         let was_applied = desired.rendered.was_applied_to(live);
-        let mut finder = Finder { desired, was_applied, path: Path::new(), found: Vec::new() };
+        let mut finder = Finder { desired, object: live, was_applied, path: Path::new(), found: Vec::new() };
         finder.visit_fields(desired.body(), Place { at: owners.cursor(live), all: FieldSet(&all) });
         finder.found.sort_by_key(|addition| addition.may_be_default);
         Additions(finder.found)
@@ -94,7 +94,7 @@ impl Additions {
 
     /// Equal for the same values at the same places.
     pub(in crate::operator::children) fn fingerprint(&self) -> u64 {
-        hash(&self.0.iter().map(|addition| json!([addition.name, addition.value])).collect())
+        hash(&self.0.iter().map(|addition| json!([addition.name, addition.value, addition.may_be_default])).collect())
     }
 
     /// The merge patch that removes them from `live`, in which they were found.
@@ -139,6 +139,7 @@ fn is_other(entry: FieldsEntry<'_>, parent: &Parent) -> bool {
 /// Walks the live object along the exact parts. A stated value is null where we state nothing.
 struct Finder<'a> {
     desired: &'a Desired,
+    object: &'a Value,
     /// The live object has got the desired contents, and not earlier ones.
     was_applied: bool,
     /// Of the value that is being visited.
@@ -166,7 +167,7 @@ impl Finder<'_> {
         let live = place.at.live;
         let is_item = ends_at_item(&self.path);
         let has_released_part = released.iter().any(|field| field.is_within(&path));
-        let has_no_default = is_never_default(self.desired.body(), &path, live);
+        let has_no_default = is_never_default(self.desired.body(), self.object, &path, live);
         // We own a list that we have applied as empty, even if admission has filled it.
         let fills_empty_list =
             self.was_applied && stated.as_array().is_some_and(Vec::is_empty) && !items(live).is_empty();

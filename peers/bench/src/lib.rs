@@ -11,8 +11,9 @@
 //!
 //! Tables, bounds and result files are defined once, in this crate. [`cache`] measures the store and the work queue, and
 //! [`link`] and [`static_build`] a first sync. [`forms`] adds the steady state. [`operator`], [`fleet`], [`crowd`] and
-//! [`handover`] measure whole controllers on a real API server, and [`exporter`] and [`many`] programs that only watch.
-//! [`webhook`] measures an admission server, and [`overload`] what an operator does to a cluster whose admission is slow.
+//! [`handover`] measure whole controllers on a real API server, and [`exporter`], [`join`] and [`many`] programs that
+//! only watch. [`webhook`] measures an admission server, and [`overload`] what an operator does to a cluster whose
+//! admission is slow.
 
 pub mod build;
 pub mod cache;
@@ -22,6 +23,7 @@ pub mod exporter;
 pub mod fleet;
 pub mod forms;
 pub mod handover;
+pub mod join;
 pub mod link;
 pub mod many;
 pub mod meter;

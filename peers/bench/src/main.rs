@@ -5,14 +5,14 @@
 
 use informer_peers::build::{Unbuilt, peers};
 use informer_peers::{
-    Report, cache, crowd, exporter, fleet, forms, handover, link, many, operator, overload, static_build, webhook,
+    Report, cache, crowd, exporter, fleet, forms, handover, join, link, many, operator, overload, static_build, webhook,
 };
 use std::process::ExitCode;
 
 const USAGE: &str =
     "usage: peers/run real-large [--quick] [--only client-go,client-go-lean,kube-runtime,pod,lean,threads,
                                               one-arena,older,compact,indexed,projection]
-       peers/run crowd|many [--quick]
+       peers/run crowd|join|many [--quick]
        peers/run cache|link|webhook
        peers/run exporter|static [--rounds N]
        peers/run operator [--apps N] [--rounds N] [--only ours,defaults,update,apply,floor] [--ours FILE] [--secrets N]
@@ -35,6 +35,7 @@ fn run(args: &[&str]) -> u8 {
         ["cache"] => cache::build().map(|built| cache::measure(&built)),
         ["link"] => link::build().map(|built| built.measure()),
         ["crowd"] | ["crowd", "--quick"] => crowd::build().map(|built| built.measure(quick)),
+        ["join"] | ["join", "--quick"] => join::build().map(|built| built.measure(quick)),
         ["webhook"] => webhook::build().map(|built| built.measure()),
         ["exporter", ..] => exporter::rounds(&args[1..]).map_or_else(misused, run_exporter),
         ["static", ..] => exporter::rounds(&args[1..]).map_or_else(misused, run_static),

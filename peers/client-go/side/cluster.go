@@ -11,6 +11,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/runtime/serializer"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
@@ -26,15 +27,20 @@ func Must[T any](value T, err error) T {
 
 // CoreClient connects to the runner's real server. It requests protobuf, as the clientset does, but links no other API group.
 func CoreClient() *rest.RESTClient {
+	return Client("/api", corev1.SchemeGroupVersion, corev1.AddToScheme)
+}
+
+// Client is like CoreClient, for any one API group.
+func Client(apiPath string, version schema.GroupVersion, addToScheme func(*runtime.Scheme) error) *rest.RESTClient {
 	dir := os.Getenv("PEERS_CLUSTER")
 	if dir == "" {
 		log.Fatal("PEERS_CLUSTER is not set; start this program through peers/run")
 	}
 	scheme := runtime.NewScheme()
-	Must(0, corev1.AddToScheme(scheme))
+	Must(0, addToScheme(scheme))
 	config := Must(clientcmd.BuildConfigFromFlags("", filepath.Join(dir, "kubeconfig", "admin")))
-	config.APIPath = "/api"
-	config.GroupVersion = &corev1.SchemeGroupVersion
+	config.APIPath = apiPath
+	config.GroupVersion = &version
 	config.NegotiatedSerializer = serializer.NewCodecFactory(scheme).WithoutConversion()
 	config.ContentType = runtime.ContentTypeProtobuf
 	config.QPS = -1 // the other sides have no rate limit either

@@ -44,6 +44,9 @@ func cpu() time.Duration {
 	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }
 
+// UnixSeconds is a time that other processes can compare with theirs.
+func UnixSeconds(at time.Time) float64 { return float64(at.UnixMicro()) / 1e6 }
+
 // Memory is the most that was resident, and what is now, in MiB.
 type Memory struct {
 	PeakMiB    float64 `json:"peak_mib"`

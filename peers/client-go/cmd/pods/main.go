@@ -1,8 +1,13 @@
-// Command pods provides varied Pods for benchmarks.
+// Command pods provides varied Pods for benchmarks, and the objects that route to Pods.
 //
 //	pods load ETCD-URL OBJECTS small|large   writes them into the etcd of peers/apiserver, and prints their mean size
 //	pods restart ETCD-URL OBJECTS FIRST COUNT RESTARTS AT-ONCE PER-SECOND
 //	                                         sets the restarts of some of the large Pods there
+//	pods routes ETCD-URL SERVICES            writes Services with their Ingresses, EndpointSlices and TLS Secrets there
+//	pods move-endpoints ETCD-URL FIRST COUNT PER-SECOND
+//	                                         changes some of those EndpointSlices, and prints the time of each write
+//	pods revise ETCD-URL Ingress|Service|Secret
+//	                                         changes one object of that kind
 //	pods certificate FOLDER                  writes a webhook's certificate
 //	pods review ADDRESS FOLDER validate|mutate-pods COUNT
 //	                                         sends admission reviews to the webhook that has this certificate
@@ -32,8 +37,16 @@ func main() {
 	case len(args) == 8 && args[0] == "restart":
 		n := func(at int) int { return side.Number(args[at]) }
 		stream{first: n(3), count: n(4), restarts: n(5), atOnce: n(6), perSecond: n(7)}.write(newCluster(n(2), true), args[1])
+	case len(args) == 3 && args[0] == "routes":
+		loadRoutes(args[1], side.Number(args[2]))
+		side.Print(nil)
+	case len(args) == 5 && args[0] == "move-endpoints":
+		side.Print(moveEndpoints(args[1], side.Number(args[2]), side.Number(args[3]), side.Number(args[4])))
+	case len(args) == 3 && args[0] == "revise":
+		revise(args[1], args[2])
+		side.Print(nil)
 	default:
-		log.Fatal("usage: pods load ETCD-URL OBJECTS small|large | pods restart ETCD-URL OBJECTS FIRST COUNT RESTARTS AT-ONCE PER-SECOND | pods certificate FOLDER | pods review ADDRESS FOLDER PATH COUNT")
+		log.Fatal("usage: pods load ETCD-URL OBJECTS small|large | pods restart ETCD-URL OBJECTS FIRST COUNT RESTARTS AT-ONCE PER-SECOND | pods routes ETCD-URL SERVICES | pods move-endpoints ETCD-URL FIRST COUNT PER-SECOND | pods revise ETCD-URL KIND | pods certificate FOLDER | pods review ADDRESS FOLDER PATH COUNT")
 	}
 }
 
@@ -89,6 +102,10 @@ func (s stream) write(c *cluster, etcd string) {
 func etcdKey(pod *corev1.Pod) string { return "/registry/pods/" + pod.Namespace + "/" + pod.Name }
 
 func envelope(pod []byte) []byte {
-	unknown := runtime.Unknown{TypeMeta: runtime.TypeMeta{APIVersion: "v1", Kind: "Pod"}, Raw: pod}
+	return envelopeOf(runtime.TypeMeta{APIVersion: "v1", Kind: "Pod"}, pod)
+}
+
+func envelopeOf(kind runtime.TypeMeta, object []byte) []byte {
+	unknown := runtime.Unknown{TypeMeta: kind, Raw: object}
 	return append([]byte("k8s\x00"), side.Must(unknown.Marshal())...)
 }

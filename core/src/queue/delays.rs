@@ -141,7 +141,16 @@ impl<K> WorkQueue<K> {
         }
     }
 
+    /// Every call of the queue comes here, and few have a due key.
+    #[inline]
     fn end_delays(&mut self, now: Time, until: Time) {
+        if self.timers.has_due(until) {
+            self.end_due_delays(now, until);
+        }
+    }
+
+    #[inline(never)]
+    fn end_due_delays(&mut self, now: Time, until: Time) {
         // The loop terminates, because each iteration removes a timer, or moves it to the end of its burst.
         while let Some(due) = self.timers.pop_due(until, track_timers(&mut self.entries)) {
             if let Some(later) = self.bursts.due(due.slot).filter(|end| *end > due.at) {

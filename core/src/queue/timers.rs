@@ -49,6 +49,11 @@ impl Timers {
         self.heap.first()
     }
 
+    #[inline]
+    pub(super) fn has_due(&self, now: Time) -> bool {
+        self.heap.first().is_some_and(|timer| timer.at <= now)
+    }
+
     pub(super) fn get(&self, position: u32) -> Option<&Timer> {
         self.heap.get(position as usize)
     }

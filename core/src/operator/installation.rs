@@ -11,13 +11,17 @@
 //! which the installation's replicas compete, or of their group of shards. Without either, it has their namespace. All
 //! replicas, shards and releases of an installation agree on that. A value of an unknown format is another installation's.
 //!
+//! Installations with different names still share their finalizer. So a controller with one writes the same value to
+//! `informer-note-finalizer-HASH`, with the hash of the finalizer. Either annotation can name another installation.
+//!
 //! The record is written before the finalizer and the first child. It stays on a former member.
 
 use super::children::NOTE_PREFIX;
 use super::json::hash;
 use crate::time::{Duration, Time};
-use alloc::format;
 use alloc::string::String;
+use alloc::vec::Vec;
+use alloc::{format, vec};
 use serde_json::json;
 
 /// Two installations that both select a parent take it from each other, and each write runs the other again.
@@ -26,9 +30,9 @@ const WRITE_PERIOD: Duration = Duration::from_secs(60);
 
 /// The installation that a controller is part of.
 pub struct Installation {
-    /// The name of the annotation. It starts like the notes about children, so it is no input of the reconciler.
-    pub(crate) annotation: String,
-    /// Its value on the parents of this installation.
+    /// The names of the annotations. They start like the notes about children, so they are no input of the reconciler.
+    pub(crate) annotations: Vec<String>,
+    /// Their value on the parents of this installation.
     pub(crate) record: String,
     /// The client acts as the installation's account, and so has its namespace even in a plan on another machine.
     pub(crate) is_impersonated: bool,
@@ -36,14 +40,15 @@ pub struct Installation {
 
 impl Installation {
     /// `name` is the key of its Lease or of its group of shards, or else its namespace.
-    pub fn new(name: &str, manager: &str, is_impersonated: bool) -> Self {
-        let annotation = format!("{NOTE_PREFIX}installation-{:016x}", hash(&json!(manager)));
-        Installation { annotation, record: format!("1 {name}"), is_impersonated }
+    pub fn new(name: &str, manager: &str, finalizer: Option<&str>, is_impersonated: bool) -> Self {
+        let mut annotations = vec![format!("{NOTE_PREFIX}installation-{:016x}", hash(&json!(manager)))];
+        annotations.extend(finalizer.map(|name| format!("{NOTE_PREFIX}finalizer-{:016x}", hash(&json!(name)))));
+        Installation { annotations, record: format!("1 {name}"), is_impersonated }
     }
 
-    /// The name of the installation in a parent's `record`, if that is another one.
-    pub(crate) fn other<'a>(&self, record: Option<&'a str>) -> Option<&'a str> {
-        let record = record.filter(|record| *record != self.record)?;
+    /// The name of another installation that a parent records. `annotation` reads one of that parent's.
+    pub(crate) fn other<'a>(&self, annotation: impl Fn(&str) -> Option<&'a str>) -> Option<&'a str> {
+        let record = self.annotations.iter().filter_map(|name| annotation(name)).find(|it| *it != self.record)?;
         Some(record.strip_prefix("1 ").unwrap_or(record))
     }
 }
@@ -78,13 +83,15 @@ mod tests {
 
     #[test]
     fn record_keeps_its_format_and_is_no_note_about_a_child() {
-        let installation = Installation::new("ops/site-operator", "site-operator", false);
-        assert_eq!(installation.annotation, "informer-note-installation-f31a3300e614b159");
+        let installation = Installation::new("ops/site-operator", "site-operator", Some("site-operator"), false);
+        let names = ["informer-note-installation-f31a3300e614b159", "informer-note-finalizer-f31a3300e614b159"];
+        assert_eq!(installation.annotations, names);
         assert_eq!(installation.record, "1 ops/site-operator");
-        let others = [None, Some("1 ops/site-operator"), Some("1 dev/a"), Some("2 x")].map(|it| installation.other(it));
+        let others =
+            [None, Some("1 ops/site-operator"), Some("1 dev/a"), Some("2 x")].map(|it| installation.other(|_| it));
         assert_eq!(others, [None, None, Some("dev/a"), Some("2 x")]);
 
-        let annotations = json!({&installation.annotation: installation.record});
+        let annotations = json!({names[0]: installation.record, names[1]: installation.record});
         let stored = json!({
             "apiVersion": "example.com/v1", "kind": "Site",
             "metadata": {"name": "a", "uid": "u", "resourceVersion": "1", "annotations": annotations},

@@ -18,6 +18,7 @@ use crate::operator::view::metadata;
 use crate::time::Duration;
 use alloc::format;
 use alloc::string::String;
+use alloc::vec::Vec;
 use serde_json::{Value, json};
 
 /// How long the other installation has for a deletion before the Event. It is more than a failover takes. A parent that
@@ -26,7 +27,7 @@ const DELETION_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// True if `parent` records another installation than that of the controller with these `rules`.
 pub fn is_of_other_installation(rules: &Rules, parent: &dyn Cached) -> bool {
-    rules.installation.as_ref().is_some_and(|ours| ours.other(parent.annotation(&ours.annotation)).is_some())
+    rules.installation.as_ref().is_some_and(|ours| ours.other(|name| parent.annotation(name)).is_some())
 }
 
 /// True if `Controller::only` rejects `parent`, and this installation must not tear it down.
@@ -36,7 +37,7 @@ pub(super) fn is_left_to_other(machine: &Machine<'_>, parent: &dyn Cached) -> bo
 
 /// Like [`is_left_to_other`], for `live`, the parent on the server during a teardown.
 pub(super) fn is_taken_over(machine: &Machine<'_>, live: &Value) -> bool {
-    obeyed_installation(machine).is_some_and(|ours| ours.other(metadata(live).annotation(&ours.annotation)).is_some())
+    obeyed_installation(machine).is_some_and(|ours| ours.other(|name| metadata(live).annotation(name)).is_some())
 }
 
 /// The installation, if the record decides about this run. A plan on another machine has another namespace, and would
@@ -50,18 +51,18 @@ pub(super) fn obeyed_installation<'a>(machine: &Machine<'a>) -> Option<&'a Insta
 pub(super) fn recording(machine: &mut Machine<'_>, parent: &dyn Cached) -> Option<Request> {
     let rules = machine.rules;
     let ours = rules.installation.as_ref().filter(|_| !machine.run.is_plan())?;
-    let record = parent.annotation(&ours.annotation);
-    if record == Some(&ours.record) {
+    if ours.annotations.iter().all(|name| parent.annotation(name) == Some(&ours.record)) {
         return None;
     }
     if let Err(delay) = machine.memory.record_writes.get_or_insert_default().admit(machine.clocks.now) {
         // A record that stays missing may be hidden by a transform.
-        machine.run_after(record.map(|_| delay));
+        machine.run_after(ours.other(|name| parent.annotation(name)).map(|_| delay));
         return None;
     }
     // The version shows that the parent is still selected.
     let (_, version) = parent.identity();
-    let metadata = json!({"resourceVersion": version.as_str(), "annotations": {&ours.annotation: ours.record}});
+    let annotations = Value::from_iter(ours.annotations.iter().map(|name| (name, ours.record.as_str())));
+    let metadata = json!({"resourceVersion": version.as_str(), "annotations": annotations});
     Some(Request::PatchParent(json!({"metadata": metadata})))
 }
 
@@ -71,17 +72,17 @@ pub(super) fn hanging_deletion(machine: &mut Machine<'_>, parent: &dyn Cached) -
     let ours = rules.installation.as_ref().filter(|_| machine.parent.is_terminating)?;
     let present = parent.finalizers();
     let finalizer = rules.policy.finalizers().find(|own| present.contains(&own.as_str()))?;
-    let other = ours.other(parent.annotation(&ours.annotation))?;
+    let other = ours.other(|name| parent.annotation(name))?;
 
     machine.run_after(DELETION_TIMEOUT);
     let deleted_for = metadata(&parent.to_json().ok()?).deleted().age(machine.clocks.unix.as_secs());
     (deleted_for >= DELETION_TIMEOUT.as_secs()).then(|| {
+        let assignments = Vec::from_iter(ours.annotations.iter().map(|name| format!("{name}={}", ShellWord(&ours.record))));
         format!(
             "the finalizer {finalizer} waits for the installation {other}. If that was moved, renamed or removed, let this \
-             one run the cleanup with `kubectl annotate --overwrite {} {}={}`",
+             one run the cleanup with `kubectl annotate --overwrite {} {}`",
             machine.kubectl_name(),
-            ours.annotation,
-            ShellWord(&ours.record)
+            assignments.join(" ")
         )
     })
 }

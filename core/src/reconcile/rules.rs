@@ -59,7 +59,8 @@ impl Policy {
         }
         Err(format!(
             "it manages the custom kind {kind}, and nothing shows whether deleting such a child deletes data. Call \
-             Reconciler::may_prune to delete one that is no longer applied, or Reconciler::holds_data to keep it. For \
+             Reconciler::may_prune to delete one that is no longer applied, or Reconciler::holds_data to keep it; only \
+             Child::outlive_parent keeps it after its parent. For \
              a DynamicObject, use may_prune_resource or holds_data_resource. If you only set shared fields on that \
              kind, either will do"
         ))

@@ -98,6 +98,30 @@ fn two_installations_leave_each_others_parents_alone() {
 }
 
 #[test]
+fn installations_with_different_names_and_one_finalizer_leave_each_other_alone() {
+    let site = Site::simulated();
+    let cleanups = Cleanups::default();
+    let [blue, green] = ["a", "b"].map(|class| {
+        let cleanups = cleanups.clone();
+        site.run(&with_lease(&site, class).controller(move |dbs: Controller<Db>| {
+            let cleanups = cleanups.clone();
+            declare_class(dbs.field_manager(class), class).finalizer(FINALIZER, move |db, _| {
+                cleanups.0.lock().unwrap().push(format!("{class}: {}", db.key().name()));
+                async { Ok(End::complete()) }
+            })
+        }))
+    });
+    site.create("a1", json!({"class": "a"}));
+    site.await_ready("a1", "True Ready");
+    settle(&site, &[&blue, &green]);
+    assert_eq!(cleanups.all(), [""; 0]);
+
+    site.cluster.delete("dbs", &site.key("a1")).unwrap();
+    until("the deletion", || site.get("dbs", "a1").is_null());
+    assert_eq!(cleanups.all(), ["a: a1"]);
+}
+
+#[test]
 fn sharded_installations_without_a_finalizer_keep_their_children() {
     let site = Site::simulated();
     let [blue, green] = ["a", "b"].map(|class| {
@@ -122,7 +146,7 @@ fn move_installation(site: &Site, cleanups: &Cleanups) -> RunningOperator<Factor
         site.await_ready(name, "True Ready");
     }
     old.stop().unwrap();
-    annotate(site, "unrecorded", json!({record(site, "unrecorded").0: null}));
+    annotate(site, "unrecorded", Value::Null);
     for name in ["left", "unrecorded"] {
         site.edit(name, json!({"class": "none"}));
     }

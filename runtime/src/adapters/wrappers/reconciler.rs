@@ -63,8 +63,7 @@ macro_rules! __reconciler {
                 /// # Several installations
                 ///
                 /// If the controller has children or a finalizer, it records its installation in an annotation of each member. No
-                /// other installation with the same field manager tears that parent down. With different field managers, they
-                /// need different finalizers too.
+                /// other installation with the same field manager or finalizer tears that parent down.
                 ///
                 /// - An installation is named by its manager's Lease, or else its first group of shards, or else its client's
                 ///   namespace. A factory without a manager neither writes nor reads the record.

@@ -419,7 +419,7 @@ impl Settings {
             Some(lease) => lease.as_str(),
             None => factory.supervisor.get().map(|_| config.namespace.as_str())?,
         };
-        Some(Installation::new(name, manager, config.impersonation.is_some()))
+        Some(Installation::new(name, manager, rules.policy.finalizer.as_deref(), config.impersonation.is_some()))
     }
 
     /// Moves the settings for children, status and tracked reads into an [`OperatorState`], if the controller needs one.

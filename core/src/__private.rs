@@ -5,9 +5,10 @@
 pub mod children {
     pub use crate::operator::children::{
         Apply, ApplyMode, ApplyRequest, ApplyResponse, ApplyStep, CacheEntry, ChildMemory, Deletion, Dependents,
-        Desired, ImmutableField, Parent, PatchFormat, PlannedWrite, Purpose, Refusal, Setting,
-        built_in_immutable_fields, can_be_child, immutable_fields_in_schema, is_child_of, is_prunable_child_of,
-        is_shared, ownerless_index_value, shared_managers, unlocated_parent,
+        Desired, DistantChild, ImmutableField, NAMESPACES, Parent, PatchFormat, PlannedWrite, Purpose, Refusal,
+        Setting, built_in_immutable_fields, can_be_child, check_distant_kind, distant_index_value,
+        immutable_fields_in_schema, is_child_of, is_prunable_child_of, is_shared, ownerless_index_value,
+        shared_managers, unlocated_parent,
     };
 }
 

@@ -303,13 +303,13 @@ impl<'a> ApplyChild<'a> {
         ChildState { readiness, ..child }
     }
 
-    /// Returns `failure`, unless it only says that the namespace of a cluster-scoped parent's child is being deleted.
+    /// Returns `failure`, unless it only says that another namespace than the parent's is being deleted.
     /// Then the call returns the desired object, so that the reconciler goes on to its other namespaces.
     fn skip_terminating_namespace(&self, machine: &mut Machine<'_>, failure: Failure) -> Result<State, Failure> {
         let desired = self.apply.desired();
-        let is_cluster_scoped = machine.parent.key.namespace().is_empty();
+        let is_elsewhere = self.id.key.namespace() != machine.parent.key.namespace();
         // A create-only child may have a generated value, which the reconciler would take for stored.
-        let may_skip = is_cluster_scoped && !desired.is_create_only();
+        let may_skip = is_elsewhere && !desired.is_create_only();
         if !may_skip || failure.refusal() != Refusal::NamespaceTerminating {
             return Err(failure);
         }

@@ -6,6 +6,8 @@
 //!                            └─ the parent is leaving ─► FindingFinalizers ─► ReportingFinalizers or WarningOfDeletion
 //! ```
 //!
+//! `ReadingNamespace` ends both paths if the parent may have children elsewhere.
+//!
 //! Each state sends a request only if one is needed. A parent is *leaving* if it is being deleted, or if
 //! `Controller::only` rejects it. *Notes* are annotations of the parent that record which children were created.
 
@@ -72,6 +74,8 @@ enum State<'a> {
     /// The parent is read, because it lacks an annotation that records a created child.
     ReadingNotes,
     RewritingNotes,
+    /// The parent's Namespace is read, because it is the owner of the children elsewhere.
+    ReadingNamespace,
     /// A leaving parent is read, because its cached finalizers may be outdated or hidden by a transform.
     FindingFinalizers,
     /// `Ready` is written, to name the finalizers of others.
@@ -315,10 +319,27 @@ impl Procedure for Begin<'_> {
                 },
                 State::ReportingFinalizers(write) => ready!(write.advance(machine)).map(|_| State::Done)?,
                 State::WarningOfDeletion => ready!(machine.completion()).map(|()| State::Done)?,
+                State::Done if needs_namespace(machine) => machine.send(Request::GetNamespace, State::ReadingNamespace),
                 State::Done => return Poll::Ready(self.finish(machine)),
+                State::ReadingNamespace => {
+                    match ready!(machine.object()) {
+                        Ok(namespace) => machine.memory.home.remember(parent, &namespace),
+                        // Few cleanups apply a child, so the others go on.
+                        Err(_) if machine.is_parent_leaving() => {}
+                        Err(failure) => return Poll::Ready(Err(failure)),
+                    }
+                    return Poll::Ready(self.finish(machine));
+                }
             };
         }
     }
+}
+
+/// True if the user's function may apply a distant child, and the owner of that is not known.
+fn needs_namespace(machine: &Machine<'_>) -> bool {
+    matches!(machine.run.task(), Task::Reconcile | Task::Cleanup(_))
+        && machine.caches.distant_kinds().next().is_some()
+        && machine.memory.home.needs_read(machine.parent)
 }
 
 /// True for a canary that has yet to complete the controller's revision.

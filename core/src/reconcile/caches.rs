@@ -54,6 +54,11 @@ impl dyn Caches + '_ {
         (0..self.kind_count()).map(|index| (index, self.kind(index)))
     }
 
+    /// The kinds that [may be outside](ChildCache::allows_distant) the namespace of their parent.
+    pub(super) fn distant_kinds(&self) -> impl Iterator<Item = (usize, &dyn ChildCache)> {
+        self.kinds().filter(|(_, kind)| kind.allows_distant())
+    }
+
     pub(super) fn resource(&self, child: &ChildRef) -> &Resource {
         self.kind(child.kind).resource()
     }
@@ -106,6 +111,10 @@ pub trait ChildCache: Send + Sync {
     fn possible_children(&self, parent: &Parent, namespaces: &BTreeSet<&str>) -> Result<BTreeSet<Key>, Failure>;
     /// The objects that are not wanted, except those that `parent` [leaves](Parent::leaves).
     fn unwanted(&self, parent: &Parent, is_wanted: &dyn Fn(&Key) -> bool) -> Result<Vec<Unwanted>, Failure>;
+    /// True if the parents are namespaced, and the declaration allows these children outside their namespace.
+    fn allows_distant(&self) -> bool;
+    /// The distant children with this `distant_index_value` that are not wanted.
+    fn distant(&self, index_value: &str, is_wanted: &dyn Fn(&Key) -> bool) -> Result<Vec<Unwanted>, Failure>;
     /// True if [`shared`](Self::shared) would find this object.
     fn can_share(&self, key: &Key) -> bool;
     /// The objects that have shared fields of this field manager.

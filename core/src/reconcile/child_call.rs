@@ -3,6 +3,7 @@
 use super::caches::{ChildCache, ChildRef};
 use super::failure::Failure;
 use super::machine::Machine;
+use crate::object::Resource;
 use crate::operator::children::{Child, Desired, Stability};
 use crate::operator::view::metadata;
 use crate::selector::{FieldSelector, LabelSelector};
@@ -17,6 +18,10 @@ pub(super) const NAME_POLL_INTERVAL: Duration = Duration::from_secs(10);
 pub(super) fn register_child(machine: &mut Machine<'_>, child: Child) -> Result<(ChildRef, Desired), Failure> {
     let (id, desired) = identify(machine, child).map_err(|why| Failure::Refused(format!("invalid child: {why}")))?;
     open_call(machine, &id)?;
+    // It fails only after the call has named its child, so that the failure is confined to that namespace.
+    if desired.is_distant() && !machine.caches.kind(id.kind).covers(id.key.namespace()) {
+        return Err(Failure::Refused(cannot_apply(machine, &id, "the controller does not watch that namespace")));
+    }
     let is_first = !machine.run.children.is_stated(&id);
     machine.run.children.state(&id, &desired).map_err(|why| Failure::Refused(cannot_apply(machine, &id, why)))?;
     if is_first {
@@ -30,9 +35,14 @@ pub(super) fn register_child(machine: &mut Machine<'_>, child: Child) -> Result<
 /// Completes `child`, and finds the cache that is going to have it.
 fn identify(machine: &Machine<'_>, child: Child) -> Result<(ChildRef, Desired), String> {
     let caches = machine.caches;
-    let (mut desired, resource) = Desired::new(child, machine.parent, caches.kinds().map(|(_, kind)| kind.resource()))?;
+    let resources = caches.kinds().map(|(_, kind)| kind.resource());
+    let (mut desired, resource) =
+        Desired::anywhere(child, machine.parent, resources, &|it| namespace_uid(machine, it))?;
     let key = desired.key.clone();
-    let found = caches.kinds().find(|(_, cache)| cache.resource() == resource && would_cache(*cache, &desired));
+    let is_allowed = |cache: &dyn ChildCache| cache.allows_distant() || !desired.is_distant();
+    let declared = || caches.kinds().filter(|(_, cache)| cache.resource() == resource && is_allowed(*cache));
+    let unwatched = || declared().find(|(_, cache)| desired.is_distant() && !cache.covers(key.namespace()));
+    let found = declared().find(|(_, cache)| would_cache(*cache, &desired)).or_else(unwatched);
     let Some((kind, cache)) = found else {
         return Err(format!("the namespace or selector of its informer excludes {} {key}", resource.kind));
     };
@@ -42,6 +52,15 @@ fn identify(machine: &Machine<'_>, child: Child) -> Result<(ChildRef, Desired), 
     desired.selector = label_selector(cache);
     desired.lease.clone_from(&machine.rules.lease);
     Ok((ChildRef { kind, key }, desired))
+}
+
+/// The uid of the owner of a distant child of this `resource`. The error completes a sentence about that child.
+fn namespace_uid(machine: &Machine<'_>, resource: &Resource) -> Result<String, String> {
+    if !machine.caches.distant_kinds().any(|(_, kind)| kind.resource() == resource) {
+        return Err("its parent cannot own it; to allow that, use Controller::manages_kind_elsewhere".into());
+    }
+    let uid = machine.memory.home.uid(machine.parent);
+    uid.map(String::from).ok_or_else(|| "that Namespace has to own it, but the parent is gone or going".into())
 }
 
 /// True if `kind` would have the child. One outside its informer's scope would never be repaired or pruned.

@@ -104,7 +104,7 @@ impl Children {
         self.lost.insert(note, instructions);
     }
 
-    /// Records that a namespace which is being deleted has rejected a child of a cluster-scoped parent.
+    /// Records that a namespace which is being deleted has rejected a child, and is not the parent's.
     pub(super) fn add_terminating(&mut self, namespace: &str) {
         self.terminating.insert(namespace.into());
     }

@@ -26,6 +26,8 @@ pub enum Request {
     /// Reads the parent for a write that its version guards. The response to this reconcile's last write may serve,
     /// once.
     ReadParent,
+    /// Reads the Namespace that the parent is in.
+    GetNamespace,
     /// A merge patch.
     PatchParent(Value),
     /// The dry run of a merge patch.

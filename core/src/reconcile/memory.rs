@@ -2,6 +2,7 @@
 
 use super::caches::{Cached, ChildRef};
 use super::cleanup_time::CleanupTime;
+use super::home::Home;
 use super::status_memory::StatusMemory;
 use super::warnings::Warnings;
 use crate::controller::Verdict;
@@ -29,6 +30,7 @@ pub struct ParentMemory {
     most_used: usize,
     /// The children with data that the parent has had, in case an edit removes the annotations that record them.
     pub(super) created: CreatedChildren,
+    pub(super) home: Home,
     pub(super) status: StatusMemory,
     /// Delays a write of `Ready` that only shows a child's progress.
     pub(super) progress: ProgressDelay,
@@ -115,6 +117,7 @@ impl ParentMemory {
 
     /// Keeps the last state of a deleted child, so that a new one gets its released values.
     pub fn child_deleted(&mut self, id: &ChildRef, object: Box<dyn Cached>) {
+        self.home.doubt();
         self.count_used();
         if self.children.iter().filter(|child| child.deleted.is_some()).count() < self.most_used + SPARE_DELETED {
             self.child(id).deleted = Some(object);

@@ -6,7 +6,7 @@
 //! ```
 //!
 //! If the [`Policy`] allows it, the library's own timers start a [`FollowUp`] instead, which calls none of the user's
-//! functions.
+//! functions. Nor does the [`Sweep`] of a parent that is gone.
 //!
 //! The state has three lifetimes. [`ParentMemory`] lasts from one reconcile to the next, [`Reconcile`] lasts for one,
 //! and each [`Procedure`] in the diagram lasts for one call. A [`Machine`] joins them for one step, which ends with a
@@ -31,6 +31,7 @@ mod data_report;
 mod diagnose;
 mod failure;
 mod follow_up;
+mod home;
 mod inputs;
 mod installation;
 mod io;
@@ -64,6 +65,7 @@ mod status_change;
 mod status_memory;
 mod status_writers;
 mod stuck_pod;
+mod sweep;
 mod task;
 mod tracked_reads;
 mod turn;
@@ -99,5 +101,6 @@ pub use rules::{Policy, Rules};
 pub use share::ShareFields;
 pub use state::Reconcile;
 pub use status_writers::{has_foreign_ready, has_own_status};
+pub use sweep::Sweep;
 pub use unhealthy::{FalseCondition, UnhealthyGroup, UnhealthyParents};
 pub use writer::Writer;

@@ -59,6 +59,7 @@ impl Bodies {
             hash: if policy.is_create_only() { CREATE_ONLY_HASH } else { hash(&self.update) },
             keep: policy.lifetime != Lifetime::Pruned,
             manager: &parent.manager,
+            origin: policy.is_distant.then(|| parent.origin()),
         };
         let marker = Value::from(marker.to_string());
 

@@ -1,5 +1,6 @@
 //! Which objects of a managed kind are cached.
 
+use super::distant::DistantChild;
 use super::marker::ANNOTATION;
 use super::shared;
 use crate::decode::filter::Encoded;
@@ -19,6 +20,9 @@ pub fn can_be_child(object: &Encoded<'_>, parents: &[Resource]) -> bool {
     // Without a controller, a child outlives its parent, was restored from a backup, or has lost its owner in an edit.
     let is_free = !metadata.owners().any(|owner| owner.controller);
     if metadata.owners().any(is_parent) || (is_free && metadata.annotation(ANNOTATION).is_some()) {
+        return true;
+    }
+    if DistantChild::of(&metadata).is_some_and(|child| parents.iter().any(|parent| child.is_of(parent))) {
         return true;
     }
     let entries = object.metadata_as::<Entries>().unwrap_or_default().managed_fields;

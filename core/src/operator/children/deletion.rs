@@ -4,6 +4,7 @@
 
 use super::child::Dependents;
 use super::leftover::Prunable;
+use super::marker::Marker;
 use super::parent::ConfirmedParent;
 use super::refusal::Refusal;
 use super::repair::ImmutableChange;
@@ -61,6 +62,18 @@ impl Deletion {
                 (dependents, format!("the desired object has changed the immutable {change}{orphans}"))
             }
         };
+        Deletion::of(live, dependents, reason)
+    }
+
+    /// Deletes the distant child `live`, if the parent in its marker is gone. `parent` is what the server has under that
+    /// parent's key, from a read after that of `live`. It is `None` if the server has said that there is no such object.
+    pub(crate) fn after_parent(live: &Value, _: Prunable, parent: Option<&Value>) -> Option<Self> {
+        let uid = Marker::of(live)?.parent_uid;
+        let is_gone = parent.is_none_or(|parent| metadata(parent).uid().is_some_and(|other| other != uid));
+        is_gone.then(|| Deletion::of(live, Dependents::Delete, "its parent was deleted".into()))
+    }
+
+    fn of(live: &Value, dependents: Dependents, reason: String) -> Self {
         let uid = metadata(live).uid().unwrap_or_default().into();
         let version = metadata(live).resource_version().unwrap_or_default().into();
         Deletion { uid, version, dependents, reason }

@@ -5,6 +5,7 @@
 use super::bodies::{Bodies, is_aggregated, is_secret};
 use super::child::{Child, Dependents, Options};
 use super::coverage::is_built_in;
+use super::distant::{check_distant_child, namespace_reference};
 use super::immutable::{ImmutableField, Pointer};
 use super::inherited::{Inherited, InheritedKey};
 use super::marker::{ANNOTATION, OWN_ANNOTATIONS};
@@ -13,7 +14,7 @@ use super::parent::Parent;
 use super::policy::{Lifetime, Policy, Updates};
 use super::release::Released;
 use super::rendered::Rendered;
-use crate::object::{Key, Resource};
+use crate::object::{Key, OwnerReference, Resource};
 use crate::operator::json::{items, members, normalize, normalize_numbers, remove, text};
 use crate::operator::view::{MetadataView, WorkloadView, metadata, type_of};
 use crate::selector::LabelSelector;
@@ -51,6 +52,8 @@ pub struct Desired {
     pub selector: Option<LabelSelector>,
     /// The Lease of the installation that applies it.
     pub(crate) lease: Option<Key>,
+    /// The owner of a distant child.
+    pub(super) namespace_owner: Option<OwnerReference>,
     pub(super) policy: Policy,
     /// The fields that are left to other managers: those that the options release, and those that always are.
     pub(super) released: Vec<Released>,
@@ -70,16 +73,40 @@ impl Desired {
         parent: &Parent,
         kinds: impl Iterator<Item = &'a Resource>,
     ) -> Result<(Self, &'a Resource), String> {
+        Desired::anywhere(child, parent, kinds, &|_| Err("its parent cannot own it".into()))
+    }
+
+    /// Like [`new`](Self::new), for a child that may be distant. `namespace_uid` is then called with its resource. It
+    /// returns the uid of the parent's Namespace, or why there can be no such child.
+    pub(crate) fn anywhere<'a>(
+        child: Child,
+        parent: &Parent,
+        kinds: impl Iterator<Item = &'a Resource>,
+        namespace_uid: &dyn Fn(&Resource) -> Result<String, String>,
+    ) -> Result<(Self, &'a Resource), String> {
         let mut body = child.body?;
-        let policy = Policy::parse(&child.options, &body)?;
+        let mut policy = Policy::parse(&child.options, &body)?;
         normalize_child(&mut body, policy);
         let resource = resource(&body, kinds)?;
-        let key = key(metadata(&body), resource, parent.key.namespace())?;
+        let key = any_key(metadata(&body), resource, parent.key.namespace())?;
+        policy.is_distant = parent.is_distant_from(&key);
+        let namespace_owner = if policy.is_distant {
+            let uid = namespace_uid(resource).and_then(|uid| check_distant_child(parent, &child.options).map(|()| uid));
+            Some(namespace_reference(
+                parent,
+                &uid.map_err(|why| outside(resource, &key, parent.key.namespace(), &why))?,
+            ))
+        } else {
+            None
+        };
 
         remove(&mut body, "status");
         let inherited_keys = InheritedKey::find(&body, &parent.tracking_keys);
         remove_copied_notes(&mut body);
         complete_metadata(&mut body["metadata"], &key, parent, policy.lifetime)?;
+        if let Some(owner) = &namespace_owner {
+            body["metadata"]["ownerReferences"] = other_owners(parent, metadata(&body)).chain([json!(owner)]).collect();
+        }
         if is_secret(&body) {
             move_string_data(&mut body)?;
         }
@@ -97,6 +124,7 @@ impl Desired {
             fingerprint: fingerprint?,
             selector: None,
             lease: None,
+            namespace_owner,
             policy,
             released,
             ttl,
@@ -172,6 +200,11 @@ impl Desired {
     /// Whether the child gets an owner reference. It does not if it outlives its parent.
     pub fn has_owner(&self) -> bool {
         self.policy.lifetime != Lifetime::OutlivesParent
+    }
+
+    /// True if it is outside the namespace of its namespaced parent.
+    pub(crate) fn is_distant(&self) -> bool {
+        self.policy.is_distant
     }
 
     pub(super) fn is_kept(&self) -> bool {
@@ -314,15 +347,29 @@ pub(super) fn remove_copied_notes(body: &mut Value) {
     }
 }
 
-/// The key of a child. `own` is its parent's namespace, which is empty for a cluster-scoped parent.
+/// The key of an object that has to be in `own`, its parent's namespace, unless that is empty.
 pub(super) fn key(metadata: MetadataView<'_>, resource: &Resource, own: &str) -> Result<Key, String> {
+    let key = any_key(metadata, resource, own)?;
+    if ["", key.namespace()].contains(&own) {
+        Ok(key)
+    } else {
+        Err(outside(resource, &key, own, "its parent cannot set fields on it"))
+    }
+}
+
+fn outside(resource: &Resource, key: &Key, own: &str, consequence: &str) -> String {
+    format!("{} {:?} is not in the namespace {own:?}, so {consequence}", resource.kind, key.name())
+}
+
+/// The key of a child. `own` is its parent's namespace, which is empty for a cluster-scoped parent.
+fn any_key(metadata: MetadataView<'_>, resource: &Resource, own: &str) -> Result<Key, String> {
     let name = metadata.name();
     let namespace =
         if resource.namespaced { metadata.namespace().filter(|name| !name.is_empty()).unwrap_or(own) } else { "" };
     if name.is_empty() || name.contains('/') {
         Err(format!("a {} needs a metadata.name without '/'; generateName is not supported", resource.kind))
-    } else if !own.is_empty() && namespace != own {
-        Err(format!("{} {name:?} is not in the namespace {own:?}, so its parent cannot own it", resource.kind))
+    } else if namespace.contains('/') {
+        Err(format!("{} {name:?} needs a metadata.namespace without '/'", resource.kind))
     } else if resource.namespaced && namespace.is_empty() {
         Err(format!("{} {name:?} needs metadata.namespace, because its parent is cluster-scoped", resource.kind))
     } else {

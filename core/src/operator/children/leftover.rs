@@ -16,6 +16,16 @@
 //! | Is prunable | It is cached, and has no `managedFields` | Read |
 //! | Is prunable | Its `managedFields` show that another client has created it | Copy |
 //! | Is prunable | | **Delete** |
+//!
+//! An object with the marker of a [distant](super::distant) child is in another's namespace, and needs more proof:
+//!
+//! | The object | Decision |
+//! |---|---|
+//! | Has the marker of another key or field manager, is kept, or is not controlled by the parent's Namespace | Leave |
+//! | Has the marker of another uid, and the parent is being deleted, so that a later one may exist | Leave |
+//! | Is cached, and has no `managedFields` | Read |
+//! | Has no entry in `managedFields` in which we own the marker | Copy |
+//! | Is any other | **Delete** |
 
 use super::desired::owners_with;
 use super::marker::{ANNOTATION, Marker};
@@ -79,6 +89,9 @@ impl Parent {
     /// Follows the module's table. `was_applied` is true if this process has applied the object, under the same uid.
     pub fn leftover(&self, stored: &Stored, was_applied: bool) -> Leftover {
         let live = stored.object();
+        if Marker::of(live).is_some_and(|marker| marker.origin.is_some()) {
+            return self.distant_leftover(stored);
+        }
         let is_parent = |owner: &OwnerView<'_>| owner.has_uid(&self.reference.uid);
         let Some(owner) = metadata(live).controller().filter(is_parent) else { return Leftover::Leave };
         if self.is_orphaning {
@@ -105,6 +118,23 @@ impl Parent {
             Marking::Prunable if is_cached && !has_managed_fields => Leftover::Read,
             Marking::Prunable if has_managed_fields && self.is_copy(live) => Leftover::Copy,
             Marking::Prunable => deletion(live),
+        }
+    }
+
+    /// Follows the module's second table.
+    pub(crate) fn distant_leftover(&self, stored: &Stored) -> Leftover {
+        let live = stored.object();
+        let marker = Marker::of(live).filter(|marker| self.is_origin_of(marker) && !marker.keep);
+        let is_ours = marker.is_some_and(|marker| self.wrote(&marker) || !self.is_terminating);
+        let has_owner = metadata(live).controller().is_some_and(|owner| self.origin().is_in_owner(owner));
+        if !is_ours || !has_owner || self.is_orphaning {
+            Leftover::Leave
+        } else if matches!(stored, Stored::Cached(_)) && managed_fields(live).is_empty() {
+            Leftover::Read
+        } else if self.has_written_marker(live) {
+            deletion(live)
+        } else {
+            Leftover::Copy
         }
     }
 

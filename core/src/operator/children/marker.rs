@@ -1,7 +1,7 @@
 //! [`Marker`]: the annotation that identifies a child. It is a stored format; see `INTERNALS.md`.
 
-use crate::object::Meta;
-use crate::operator::view::metadata;
+use crate::object::{Key, Meta};
+use crate::operator::view::{OwnerView, metadata};
 use core::fmt;
 use serde_json::Value;
 
@@ -20,7 +20,7 @@ pub(in crate::operator) const OWN_ANNOTATIONS: [&str; 5] =
 pub(super) const CREATE_ONLY_HASH: u64 = 0;
 
 /// The parsed annotation: the child's parent, content hash and field manager.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Marker<'a> {
     pub(super) parent_uid: &'a str,
     /// Of the applied body, or [`CREATE_ONLY_HASH`].
@@ -28,6 +28,48 @@ pub(super) struct Marker<'a> {
     /// The child is never pruned. It has `Child::keep` or `Child::outlive_parent`.
     pub(super) keep: bool,
     pub(super) manager: &'a str,
+    /// Set for a [distant](super::distant) child, whose marker has the format 2.
+    pub(super) origin: Option<Origin<'a>>,
+}
+
+/// Where the parent of a distant child is. It is written as `example.com/Share/shop/token`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Origin<'a> {
+    pub(super) group: &'a str,
+    pub(super) kind: &'a str,
+    pub(super) namespace: &'a str,
+    pub(super) name: &'a str,
+}
+
+impl<'a> Origin<'a> {
+    fn parse(text: &'a str) -> Option<Self> {
+        let mut parts = text.split('/');
+        let origin =
+            Origin { group: parts.next()?, kind: parts.next()?, namespace: parts.next()?, name: parts.next()? };
+        (parts.next().is_none() && !origin.namespace.is_empty() && !origin.name.is_empty()).then_some(origin)
+    }
+
+    pub(super) fn key(self) -> Key {
+        Key::new(self.namespace, self.name)
+    }
+
+    /// True if the object of this type and name is the parent's Namespace.
+    pub(super) fn is_in(self, api_version: &str, kind: &str, name: &str) -> bool {
+        api_version == "v1" && kind == "Namespace" && name == self.namespace
+    }
+
+    /// True if `owner` is the parent's Namespace.
+    pub(super) fn is_in_owner(self, owner: OwnerView<'_>) -> bool {
+        let [api_version, kind, name] =
+            [owner.api_version(), owner.kind(), owner.name()].map(Option::unwrap_or_default);
+        self.is_in(api_version, kind, name)
+    }
+}
+
+impl fmt::Display for Origin<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}/{}/{}/{}", self.group, self.kind, self.namespace, self.name)
+    }
 }
 
 impl<'a> Marker<'a> {
@@ -36,13 +78,20 @@ impl<'a> Marker<'a> {
     }
 
     pub(super) fn parse(text: &'a str) -> Option<Self> {
-        let mut parts = text.strip_prefix("1 ")?.splitn(4, ' ');
-        Some(Marker {
-            parent_uid: parts.next()?,
-            hash: u64::from_str_radix(parts.next()?, 16).ok()?,
-            keep: parts.next()? != "prune",
-            manager: parts.next()?,
-        })
+        let (format, fields) = text.split_once(' ')?;
+        let mut parts = fields.splitn(4, ' ');
+        let parent_uid = parts.next()?;
+        let hash = u64::from_str_radix(parts.next()?, 16).ok()?;
+        let keep = parts.next()? != "prune";
+        let rest = parts.next()?;
+        match format {
+            "1" => Some(Marker { parent_uid, hash, keep, manager: rest, origin: None }),
+            "2" => {
+                let (origin, manager) = rest.split_once(' ')?;
+                Some(Marker { parent_uid, hash, keep, manager, origin: Some(Origin::parse(origin)?) })
+            }
+            _ => None,
+        }
     }
 }
 
@@ -64,13 +113,11 @@ pub(in crate::operator) fn content_hash(object: &Value) -> Option<u64> {
 
 impl fmt::Display for Marker<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
-            f,
-            "1 {} {:016x} {} {}",
-            self.parent_uid,
-            self.hash,
-            if self.keep { "keep" } else { "prune" },
-            self.manager
-        )
+        let Marker { parent_uid, hash, manager, .. } = self;
+        let fate = if self.keep { "keep" } else { "prune" };
+        match self.origin {
+            None => write!(f, "1 {parent_uid} {hash:016x} {fate} {manager}"),
+            Some(origin) => write!(f, "2 {parent_uid} {hash:016x} {fate} {origin} {manager}"),
+        }
     }
 }

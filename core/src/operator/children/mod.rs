@@ -9,6 +9,7 @@
 //! | Term | Meaning |
 //! |---|---|
 //! | [marker] | The annotation `informer-child`, which names a child's parent, field manager and content hash |
+//! | [distant] child | A child of a namespaced parent outside that parent's namespace |
 //! | [note] | An annotation of the parent, with what must be known about a child when that does not exist |
 //! | released field | A field that is left to other clients. Its value is [carried](carry) over to a new object. |
 //! | [tracking] key | A deployer's label or annotation on the parent. A child that has it too has [inherited] it. |
@@ -25,6 +26,7 @@ mod coverage;
 mod created;
 mod deletion;
 mod desired;
+mod distant;
 mod drift;
 mod escalation;
 mod fight;
@@ -68,6 +70,8 @@ pub(crate) use created::CreatedChildren;
 pub use deletion::Deletion;
 pub(crate) use deletion::Proof;
 pub use desired::Desired;
+pub(super) use distant::distant_parent;
+pub use distant::{DistantChild, NAMESPACES, check_distant_kind, distant_index_value};
 pub(crate) use fight::Rewrites;
 pub(super) use former_parent::parent_name;
 pub use former_parent::unlocated_parent;

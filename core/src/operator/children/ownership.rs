@@ -150,7 +150,7 @@ fn is_predecessor(entry: FieldsEntry<'_>, parent: &Parent, relation: &Relation<'
         // We have applied it. A client that has restored it also owns what others had added, so that entry stays.
         Relation::Marked | Relation::Unmarked | Relation::EarlierParent(_) => false,
         // Such an object is never written.
-        Relation::Controlled(_) => false,
+        Relation::Controlled(_) | Relation::OtherOrigin(_) => false,
         Relation::OtherManager(manager) => entry.is_of(manager),
         Relation::Legacy => {
             // The hand-written controller had our name, or is the manager that has set the owner reference.

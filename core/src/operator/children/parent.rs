@@ -1,6 +1,6 @@
 //! [`Parent`]: the state that a set of children was computed from.
 
-use super::marker::Marker;
+use super::marker::{Marker, Origin};
 use super::note::{NOTE_PREFIX, Note, Notes};
 use super::tracking::TrackingKeys;
 use crate::object::{
@@ -107,6 +107,22 @@ impl Parent {
         format!("{}-repair", self.manager)
     }
 
+    /// What the markers of its distant children say about it.
+    pub(super) fn origin(&self) -> Origin<'_> {
+        let (group, _) = self.reference.api_version.split_once('/').unwrap_or_default();
+        Origin { group, kind: &self.reference.kind, namespace: self.key.namespace(), name: self.key.name() }
+    }
+
+    /// True if `marker` is that of a distant child which this controller has applied for any parent with this key.
+    pub(super) fn is_origin_of(&self, marker: &Marker<'_>) -> bool {
+        marker.origin == Some(self.origin()) && marker.manager == &*self.manager
+    }
+
+    /// True if the object with this key is out of reach of an owner reference to the parent.
+    pub(crate) fn is_distant_from(&self, child: &Key) -> bool {
+        !["", child.namespace()].contains(&self.key.namespace())
+    }
+
     /// True if `marker` names this parent and this controller.
     pub(super) fn wrote(&self, marker: &Marker<'_>) -> bool {
         marker.parent_uid == self.reference.uid && marker.manager == &*self.manager
@@ -124,7 +140,7 @@ impl Note {
     /// The name of the annotation for a child.
     pub fn name(parent: &Parent, resource: &Resource, child: &Key) -> String {
         // A parent may be restored into another namespace.
-        let child = if parent.key.namespace().is_empty() { child.as_str() } else { child.name() };
+        let child = if child.namespace() == parent.key.namespace() { child.name() } else { child.as_str() };
         let identity = json!([*parent.manager, resource.group, resource.kind, child]);
         format!("{NOTE_PREFIX}{:016x}", hash(&identity))
     }

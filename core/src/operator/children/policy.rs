@@ -19,6 +19,8 @@ pub(super) struct Policy {
     pub(super) never_waits: bool,
     /// `Child::release` has named a field.
     pub(super) releases_fields: bool,
+    /// It is a [distant](super::distant) child. That follows from its key, and not from an option.
+    pub(super) is_distant: bool,
 }
 
 /// What happens to a stored child when its desired contents change.
@@ -72,6 +74,7 @@ impl Policy {
             keeps_nulls: options.keep_nulls,
             never_waits: options.never_wait,
             releases_fields: !options.released.is_empty(),
+            is_distant: false,
         })
     }
 

@@ -1,6 +1,6 @@
 //! [`Relation`]: who a stored object belongs to.
 
-use super::marker::Marker;
+use super::marker::{Marker, Origin};
 use super::parent::Parent;
 use crate::operator::view::{OwnerView, metadata};
 use alloc::format;
@@ -27,17 +27,28 @@ pub(super) enum Relation<'a> {
     Unowned,
     /// The object has this other controlling owner.
     Controlled(OwnerView<'a>),
+    /// The object is a distant child of this other parent, or of another field manager.
+    OtherOrigin(Origin<'a>),
 }
 
 impl<'a> Relation<'a> {
     /// Classifies `live`. `is_known_child` makes an object without a marker or an owner count as the parent's.
     pub(super) fn of(live: &'a Value, parent: &Parent, is_known_child: bool) -> Self {
         let owner = metadata(live).controller();
+        let marker = Marker::of(live);
+        if let Some(marker @ Marker { origin: Some(origin), .. }) = marker {
+            return match owner.filter(|owner| !origin.is_in_owner(*owner)) {
+                Some(owner) => Relation::Controlled(owner),
+                None if !parent.is_origin_of(&marker) => Relation::OtherOrigin(origin),
+                None if parent.wrote(&marker) => Relation::Marked,
+                None => Relation::EarlierParent(marker),
+            };
+        }
         if let Some(owner) = owner.filter(|owner| !owner.has_uid(&parent.reference.uid)) {
             return Relation::Controlled(owner);
         }
         let has_our_entry = || metadata(live).apply_of(&parent.manager).is_some();
-        match Marker::of(live) {
+        match marker {
             Some(marker) if parent.wrote(&marker) => Relation::Marked,
             Some(marker) if marker.manager == &*parent.manager => Relation::EarlierParent(marker),
             Some(marker) if marker.parent_uid == parent.reference.uid || owner.is_none() => {
@@ -63,6 +74,7 @@ impl<'a> Relation<'a> {
                 Value::from(owner.name()),
                 Value::from(owner.uid())
             )),
+            Relation::OtherOrigin(origin) => Some(format!("it belongs to the {} {}", origin.kind, origin.key())),
             Relation::OtherManager(manager) if !may_adopt => Some(format!("it is managed by {manager:?}; {ADVICE}")),
             Relation::Unowned if !may_adopt => Some(format!("it exists without an owner; {ADVICE}")),
             Relation::Marked
@@ -78,7 +90,7 @@ impl<'a> Relation<'a> {
     pub(super) fn adoption(&self, lacks_owner: bool) -> Option<String> {
         match self {
             Relation::Marked if lacks_owner => Some("its owner reference was removed".into()),
-            Relation::Marked | Relation::Controlled(_) => None,
+            Relation::Marked | Relation::Controlled(_) | Relation::OtherOrigin(_) => None,
             Relation::Unmarked => Some("its owner reference and annotation were removed".into()),
             Relation::Legacy => Some("its parent controlled it, but it had no annotation".into()),
             Relation::EarlierParent(marker) => {

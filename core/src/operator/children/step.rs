@@ -122,6 +122,22 @@ impl Desired {
         Relation::of(live, parent, is_known_child).adoption(lacks_owner)
     }
 
+    /// Why `live` may not be written, beyond what its [`Relation`] shows. Nothing but a marker of its own parent makes an
+    /// object a distant child, and such a marker makes none a child of another sort.
+    pub(super) fn conflict_of_distance(&self, parent: &Parent, live: &Value) -> Option<String> {
+        let marker = Marker::of(live).filter(|marker| marker.origin.is_some());
+        let owner = metadata(live).controller();
+        let why = match (&self.namespace_owner, marker) {
+            (None, None) => return None,
+            (_, Some(marker)) if !parent.is_origin_of(&marker) => return None,
+            (None, Some(_)) => "it is a copy of a child in another namespace",
+            (Some(_), None) => "it is not this parent's child, and no object outside a parent's namespace is adopted",
+            (Some(namespace), Some(_)) if owner.is_none_or(|owner| owner.has_uid(&namespace.uid)) => return None,
+            (Some(_), Some(_)) => "its owner is not the Namespace that its parent is in",
+        };
+        Some(why.into())
+    }
+
     fn step_to_create(&self, facts: &Facts<'_>) -> ChildStep {
         let mut body = self.new_object(facts.carried);
         facts.annotate(&mut body);
@@ -133,6 +149,7 @@ impl Desired {
     /// The cache decides only the two common cases: nothing to do, and an apply that removes nothing.
     fn step_from_cache(&self, parent: &Parent, live: &Value, facts: &Facts<'_>) -> ChildStep {
         if !Relation::is_marked(live, parent)
+            || self.conflict_of_distance(parent, live).is_some()
             || !self.has_right_owner(parent, live)
             || metadata(live).is_terminating()
             || facts.is_finished_job
@@ -165,7 +182,9 @@ impl Desired {
             return ChildStep::AwaitDeletion;
         }
         let relation = Relation::of(live, parent, facts.is_known_child);
-        if let Some(conflict) = relation.conflict(self.policy.may_adopt) {
+        if let Some(conflict) =
+            self.conflict_of_distance(parent, live).or_else(|| relation.conflict(self.policy.may_adopt))
+        {
             return ChildStep::NameTaken(conflict);
         }
         if let Some(check) = self.check_before_adoption(live, &relation, facts) {
@@ -190,7 +209,9 @@ impl Desired {
     /// Writing an object without a controlling owner adopts it. Returns the next check that has to precede that.
     fn check_before_adoption(&self, live: &Value, relation: &Relation<'_>, facts: &Facts<'_>) -> Option<ChildStep> {
         let is_rightly_ownerless = !self.has_owner() && *relation == Relation::Marked;
-        if metadata(live).controller().is_some() || is_rightly_ownerless {
+        // The owner of a distant child does not show whether its parent is earlier than this one, or later.
+        let changes_parent = self.is_distant() && *relation != Relation::Marked;
+        if (metadata(live).controller().is_some() && !changes_parent) || is_rightly_ownerless {
             return None;
         }
         // A child that outlives its parent has no owner reference to show that it still has one.
@@ -249,7 +270,7 @@ impl Desired {
     /// True if `live` has exactly the desired reference to the parent, or none if it outlives that. The garbage
     /// collector cannot follow a reference to an API version that is no longer served.
     fn has_right_owner(&self, parent: &Parent, live: &Value) -> bool {
-        let reference = &parent.reference;
+        let reference = self.namespace_owner.as_ref().unwrap_or(&parent.reference);
         if !self.has_owner() {
             return !metadata(live).is_owned_by(&reference.uid);
         }

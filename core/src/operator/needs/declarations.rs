@@ -3,7 +3,7 @@
 use super::Severity::{Blocking, NotReady, Optional, Warning};
 use super::{KindUse, Need, Needs, Reason, Severity};
 use crate::object::{Key, Resource};
-use crate::operator::children::{Retention, is_built_in_group, is_workload};
+use crate::operator::children::{NAMESPACES, Retention, is_built_in_group, is_workload};
 use crate::operator::pods;
 use crate::operator::volumes::{CLAIMS, STATEFUL_SETS, is_stateful_set};
 use alloc::format;
@@ -49,6 +49,8 @@ pub struct ControllerUse {
     pub has_cleanup_deadline: bool,
     /// It has a rollout.
     pub has_rollout: bool,
+    /// Its parents are namespaced, and may have children elsewhere.
+    pub has_distant_children: bool,
 }
 
 impl Needs {
@@ -184,6 +186,14 @@ impl Needs {
             self.add_on(parents, "", &["patch"], &because(Warning, "keeps notes about its children"));
             let owner_references = because(Warning, "sets owner references, which some clusters restrict");
             self.add_on(parents, "finalizers", &["update"], &owner_references);
+        }
+        if controller.has_distant_children {
+            // As for its other verbs, one tenant of several must not keep a replica from becoming ready.
+            let severity = if parents.namespaces.len() > 1 { Warning } else { NotReady };
+            let reason = because(severity, "makes a parent's Namespace the owner of its children elsewhere");
+            for namespace in &parents.namespaces {
+                self.add_need(&Need::new(NAMESPACES, &["get"]).named(namespace), &[], &reason);
+            }
         }
         if status.is_some() {
             self.add_on(parents, "", &["patch"], &because(Optional, "migrates managedFields to a new API version"));

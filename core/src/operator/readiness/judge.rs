@@ -4,7 +4,7 @@ use super::evidence::{Finding, LastWrite, Writes};
 use super::status::{is_outdated, not_observed, whole_status};
 use super::{Readiness, ReadinessRule, built_in, custom, known_kinds, pod};
 use crate::object::{Key, Resource};
-use crate::operator::children::{is_built_in_group, parent_name};
+use crate::operator::children::{distant_parent, is_built_in_group, parent_name};
 use crate::operator::field_mask::FieldMask;
 use crate::operator::json::members;
 use crate::operator::view::{WorkloadView, metadata, type_of};
@@ -139,7 +139,8 @@ impl<'a> Judge<'a> {
 
     /// The key to reconcile when the verdict on `child` is due to change. `object` needs [`fields`](Self::fields).
     pub fn parent_of(child: &Key, object: &Value, parents: &Resource) -> Option<Key> {
-        Some(Key::new(if parents.namespaced { child.namespace() } else { "" }, parent_name(object)?))
+        let namespace = if parents.namespaced { child.namespace() } else { "" };
+        distant_parent(object).or_else(|| Some(Key::new(namespace, parent_name(object)?)))
     }
 
     /// Applies the rule, which may be the user's.

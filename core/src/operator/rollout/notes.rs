@@ -79,7 +79,7 @@ const BLAMES: [(&str, Blame); 4] = [
 /// Names a child in the notes of a parent with this key. The id lacks the group, so two children can share it.
 pub(crate) fn child_id(parent: &Key, resource: &Resource, child: &Key) -> String {
     // A parent may be restored into another namespace.
-    format!("{}/{}", resource.kind, if parent.namespace().is_empty() { child.as_str() } else { child.name() })
+    format!("{}/{}", resource.kind, if child.namespace() == parent.namespace() { child.name() } else { child.as_str() })
 }
 
 /// What is known about a child of a waiting parent.

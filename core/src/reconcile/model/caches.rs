@@ -5,7 +5,7 @@ use super::server::{Id, Kind};
 use super::world::Setup;
 use crate::object::{DynamicObject, Key, Meta, Obj, Object, Resource, Version};
 use crate::operator::Readiness;
-use crate::operator::children::ownerless_index_value;
+use crate::operator::children::{DistantChild, ownerless_index_value};
 use crate::operator::children::{ImmutableField, Parent, is_child_of, is_prunable_child_of, shared_managers};
 use crate::operator::readiness::{Clocks, Judge, ReadinessMemory};
 use crate::operator::rollout::is_restored_child_of;
@@ -67,6 +67,7 @@ pub(super) struct Cache {
     resource: Resource,
     parents: Resource,
     is_filtered: bool,
+    allows_distant: bool,
     contents: Mutex<Contents>,
     readiness: Mutex<ReadinessMemory>,
     host: Arc<Mutex<Host>>,
@@ -111,6 +112,8 @@ impl Informers {
             resource: if kind == Kind::Parent { rules.parents.clone() } else { kind.resource() },
             parents: rules.parents.clone(),
             is_filtered: setup.has_filter,
+            allows_distant: setup.has_distant_children
+                && matches!(kind, Kind::Secret | Kind::Service | Kind::ClusterRole | Kind::Database),
             contents: Mutex::default(),
             readiness: Mutex::default(),
             host: Arc::clone(&host),
@@ -175,13 +178,22 @@ impl Informers {
         earlier.map(|(object, _)| object)
     }
 
+    /// The parent that `child` names, if it is a distant child. It may be null.
+    pub(super) fn distant_parent(&self, kind: Kind, child: &Value) -> Option<Key> {
+        let cache = Some(self.cache(kind)).filter(|cache| cache.allows_distant && !child.is_null())?;
+        let child = dynamic(&serde_json::to_vec(child).unwrap(), &cache.resource).unwrap();
+        DistantChild::of(child.metadata())?.parent(&self.rules.parents, MANAGER)
+    }
+
     fn index_values(&self, kind: Kind, json: &Value, object: &Obj<DynamicObject>) -> Vec<String> {
         if kind == Kind::Parent {
             let is_leaving = object.metadata().is_terminating() || !is_member(json);
             return if is_leaving { Vec::new() } else { self.rollout.index_values(json) };
         }
         let mut values = shared_managers(object);
-        if let Some(owner) = object.metadata().owners().find(|owner| owner.controller) {
+        if let Some(distant) = DistantChild::of(object.metadata()) {
+            values.extend(distant.index_values());
+        } else if let Some(owner) = object.metadata().owners().find(|owner| owner.controller) {
             values.push(owner.uid.to_string());
         } else {
             values.extend(is_prunable_child_of(object.metadata(), None).then(|| ORPHAN.into()));
@@ -331,6 +343,15 @@ impl ChildCache for Cache {
     fn unwanted(&self, parent: &Parent, is_wanted: &dyn Fn(&Key) -> bool) -> Result<Vec<Unwanted>, Failure> {
         let controlled = self.indexed(&parent.reference.uid, |child| !parent.leaves(child.metadata()));
         let unwanted = controlled.into_iter().filter(|(key, _)| !is_wanted(key));
+        Ok(unwanted
+            .map(|(key, child)| Unwanted { key, uid: child.identity().0.to_string(), cached: Some(child) })
+            .collect())
+    }
+    fn allows_distant(&self) -> bool {
+        self.allows_distant
+    }
+    fn distant(&self, index_value: &str, is_wanted: &dyn Fn(&Key) -> bool) -> Result<Vec<Unwanted>, Failure> {
+        let unwanted = self.indexed(index_value, |child| !is_wanted(&child.key().to_key())).into_iter();
         Ok(unwanted
             .map(|(key, child)| Unwanted { key, uid: child.identity().0.to_string(), cached: Some(child) })
             .collect())

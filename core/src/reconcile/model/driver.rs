@@ -13,7 +13,7 @@ use crate::object::{DynamicObject, Obj};
 use crate::operator::children::{Child, Parent, is_shared};
 use crate::operator::readiness::Clocks;
 use crate::reconcile::{ApplyChild, Begin, Cached, Conclude, Failure, FollowUp, Function, Machine, StepContext};
-use crate::reconcile::{ParentMemory, Procedure, Reconcile, Request, Response, ShareFields, Step, Traffic};
+use crate::reconcile::{ParentMemory, Procedure, Reconcile, Request, Response, ShareFields, Step, Sweep, Traffic};
 use alloc::collections::BTreeSet;
 use alloc::rc::Rc;
 use core::cell::{Cell, RefCell};
@@ -68,6 +68,11 @@ impl Run {
     pub(super) async fn follow_up(self: Rc<Self>) -> Verdict {
         let session = Session::new(&self, &self.cached);
         let result = session.drive(|machine| Ok(FollowUp::start(machine, &self.cached))).await;
+        result.map_or_else(|failure| Verdict::Retry(failure.to_string()), |()| Verdict::Done)
+    }
+
+    pub(super) async fn sweep(self: Rc<Self>) -> Verdict {
+        let result = Session::new(&self, &self.cached).drive(Sweep::start).await;
         result.map_or_else(|failure| Verdict::Retry(failure.to_string()), |()| Verdict::Done)
     }
 

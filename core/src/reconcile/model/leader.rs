@@ -64,6 +64,8 @@ impl Leader {
             if id.kind == Kind::Parent {
                 controller.enqueue(now, id.key.clone());
                 parents.push(id.key.clone());
+            } else if let Some(parent) = informers.distant_parent(id.kind, object) {
+                controller.enqueue(now, parent);
             }
         }
         informers.slots().begin_term(unix_time(now), parents);
@@ -118,7 +120,8 @@ impl Leader {
             self.parent_changed(&change);
             return self.fill_slots();
         }
-        let Some(parent) = self.owner(new).or_else(|| self.owner(old)) else { return };
+        let distant = [new, old].into_iter().find_map(|child| self.informers.distant_parent(kind, child));
+        let Some(parent) = distant.or_else(|| self.owner(new)).or_else(|| self.owner(old)) else { return };
         if let Some(deleted) = earlier.filter(|_| new.is_null()) {
             let child = ChildRef { kind: kind as usize, key: id.key.clone() };
             self.memory(&parent).borrow_mut().child_deleted(&child, Box::new(deleted));
@@ -140,6 +143,9 @@ impl Leader {
         if new.is_null() {
             self.echoes.forget(&key);
             self.memories.remove(&key);
+            if self.setup.has_distant_children {
+                self.enqueue(key);
+            }
         } else if old.is_null() {
             self.enqueue(key);
         } else if self.setup.sees_status

@@ -8,7 +8,7 @@
 //! | The oracles | `safety`, `harm`, `progress` and `cleanups` |
 //! | The recording | `recorder` and `transcript` |
 //! | The histories | `random`, and the particular ones in `deletions`, `features`, `restores`, `rollouts` and `tenants` |
-//! | The histories with a `script` | The modules named `scripted_*` |
+//! | The histories with a `script` | The modules named `scripted_*`, and `distant`, which has an oracle of its own |
 //!
 //! `MODEL_SEEDS=100..5000` runs other random histories. A failure prints its history. `MODEL_RECORD` turns on the
 //! [`recorder`].
@@ -18,6 +18,7 @@ mod caches;
 mod cleanups;
 mod databases;
 mod deletions;
+mod distant;
 mod driver;
 mod features;
 mod harm;

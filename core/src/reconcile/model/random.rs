@@ -22,7 +22,7 @@ fn seeds(count: u32) -> Range<u64> {
     start.parse().unwrap()..end.parse().unwrap()
 }
 
-fn run_histories(count: u32, history: fn(u64)) {
+pub(super) fn run_histories(count: u32, history: fn(u64)) {
     let fails = |seed: &u64| std::panic::catch_unwind(|| history(*seed)).is_err();
     assert_eq!(Vec::from_iter(seeds(count).filter(fails)), [0_u64; 0], "these seeds fail");
 }

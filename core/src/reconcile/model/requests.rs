@@ -78,6 +78,8 @@ impl World {
         for change in self.server.changes.clone().into_iter().filter(|change| change.id.kind != Kind::Claim) {
             if !self.setup.is_scripted {
                 self.check_safety(run, &change);
+            } else if self.setup.has_distant_children {
+                self.check_distant_change(run, &change);
             }
         }
         self.react();
@@ -88,6 +90,7 @@ impl World {
         let parent = parent_of(run);
         match request {
             Request::GetParent | Request::ReadParent => self.server.read(&parent),
+            Request::GetNamespace => self.server.read(&Id::new(Kind::Namespace, "", parent.key.namespace())),
             Request::PatchParent(patch) | Request::PatchStatus(_, patch) => self.server.patch(&parent, None, patch),
             Request::AddFinalizer { parent: seen, name, note } => {
                 let mut finalizers = Cached::finalizers(seen);

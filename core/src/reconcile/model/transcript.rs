@@ -24,6 +24,7 @@ pub(super) fn request(run: &Run, request: &Request) -> String {
         }
         Request::GetParent => format!("GET {parent}"),
         Request::ReadParent => format!("GET {parent} or reuse the last write"),
+        Request::GetNamespace => format!("GET /api/v1/namespaces/{}", run.cached.key().namespace()),
         Request::PatchParent(body) => patch(&parent, PatchFormat::Merge, "", body),
         Request::ProbeParent(body) => patch(&parent, PatchFormat::Merge, " dry run", body),
         Request::PatchStatus(format, body) => patch(&format!("{parent}/status"), *format, "", body),

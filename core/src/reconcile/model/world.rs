@@ -1,6 +1,6 @@
 //! [`World`]: the server, its tenants, a leader and a virtual clock.
 
-use super::app::{App, GOOD, Release, Spec, ZONES, index, is_member, namespace, template};
+use super::app::{App, GOOD, HOME, Release, Spec, ZONES, index, is_member, namespace, template};
 use super::caches::unix_time;
 use super::cleanups::Obstacle;
 use super::driver::Run;
@@ -18,7 +18,7 @@ use crate::controller::Verdict;
 use crate::controller::dispatch::FOLLOW_UP_SOURCE;
 use crate::operator::json::items;
 use crate::operator::rollout::RolloutState;
-use crate::reconcile::Reconcile;
+use crate::reconcile::{Reconcile, Sweep};
 use crate::rng::Rng;
 use crate::time::{Duration, Time};
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -61,6 +61,8 @@ pub(super) struct Setup {
     pub(super) has_retired_finalizer: bool,
     /// The reconciler follows a [`Script`], and the controller declares every kind.
     pub(super) is_scripted: bool,
+    /// The controller allows Secrets, Services, ClusterRoles and Databases outside the namespace of their parent.
+    pub(super) has_distant_children: bool,
     /// The caches leave out the objects with the label [`HIDDEN`](super::caches::HIDDEN).
     pub(super) has_filter: bool,
 }
@@ -89,6 +91,7 @@ impl Default for Setup {
             cleanup_deadline: None,
             has_retired_finalizer: false,
             is_scripted: false,
+            has_distant_children: false,
             has_filter: false,
         }
     }
@@ -217,7 +220,7 @@ impl World {
         };
         world.recorder.comment(&world.log[0]);
         world.server.unix_seconds = world.seconds();
-        for id in ZONES.map(namespace) {
+        for id in ZONES.into_iter().chain(setup.has_distant_children.then_some(HOME)).map(namespace) {
             world.server.store(&id, id.header());
         }
         for index in 0..setup.parents {
@@ -361,7 +364,11 @@ impl World {
         }
         let ticket = self.leader.held.swap_remove(worker);
         let key = ticket.key();
-        let Some(cached) = self.leader.informers.cache(Kind::Parent).object(key) else {
+        let cached = self.leader.informers.cache(Kind::Parent).object(key);
+        let is_sweep = cached.is_none();
+        let stand_in =
+            || Sweep::stand_in(&*self.leader.informers, key).ok().filter(|_| self.setup.has_distant_children);
+        let Some(cached) = cached.or_else(stand_in) else {
             self.leader.controller.finished(self.now, ticket, Verdict::Done);
             return;
         };
@@ -380,6 +387,11 @@ impl World {
             recorder: Rc::clone(&self.recorder),
             watches: RefCell::default(),
         });
+        if is_sweep {
+            run.record(|| "BEGIN sweep".into());
+            let future = Box::pin(Rc::clone(&run).sweep());
+            return self.leader.poll(Task { ticket, run, future });
+        }
         if ticket.source() == FOLLOW_UP_SOURCE {
             run.record(|| "BEGIN follow-up".into());
             let future = Box::pin(Rc::clone(&run).follow_up());

@@ -17,7 +17,7 @@ use super::pod_references::KeepPodReferences;
 use super::retention::{keep_data_and_configuration, keep_tolerated_inputs};
 use super::skipped::ReadSkipped;
 use super::workloads::{FindWorkloads, StayingWorkload};
-use crate::operator::children::{ApplyRequest, Stored};
+use crate::operator::children::{ApplyRequest, Stored, distant_index_value};
 use crate::operator::rollout::RolloutEvent;
 use crate::reconcile::claims::GuardClaims;
 use crate::reconcile::machine::StepResult;
@@ -85,7 +85,12 @@ pub(super) fn all_candidates(machine: &mut Machine<'_>) -> Result<Candidates, Fa
     let Machine { caches, parent, .. } = *machine;
     let mut candidates = shared_candidates(machine)?;
     for (kind, cache) in caches.kinds().filter(|(_, cache)| !cache.is_absent()) {
-        for Unwanted { key, uid, cached } in cache.unwanted(parent, &|key| is_wanted(machine, kind, key))? {
+        let mut unwanted = cache.unwanted(parent, &|key| is_wanted(machine, kind, key))?;
+        if cache.allows_distant() {
+            let value = distant_index_value(&machine.rules.parents, &parent.key, &parent.manager);
+            unwanted.extend(cache.distant(&value, &|key| is_wanted(machine, kind, key))?);
+        }
+        for Unwanted { key, uid, cached } in unwanted {
             let id = ChildRef { kind, key };
             let record = machine.memory.child(&id);
             let is_known_unprunable = record.spared.as_ref().is_some_and(|spared| spared.uid == uid);

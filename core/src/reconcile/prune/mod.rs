@@ -12,8 +12,8 @@
 //!
 //! The children of a parent that is being deleted are left to the garbage collector, except by `delete_children`.
 //!
-//! A *candidate* is an object that the parent controls, or on which it has shared fields, and that the reconciler has
-//! neither applied nor skipped. The first row that applies decides what becomes of it:
+//! A *candidate* is an object that the parent controls, a distant child for its key, or an object on which it has shared
+//! fields, if the reconciler has neither applied nor skipped it. The first row that applies decides what becomes of it:
 //!
 //! | The candidate | PruneAction | Decided in |
 //! |---|---|---|
@@ -48,8 +48,9 @@
 //! After a conflict, pruning begins again and reads the candidates from the server, because the change may affect any row.
 //! The first removal of a child, of fields or of notes waits for `ConfirmingParent`.
 //!
-//! The library has two other deletions. `operator/children/apply/recreate.rs` deletes a wanted child to change an
-//! immutable field, and `stuck_pod.rs` deletes a Pod that blocks the update of a StatefulSet.
+//! The library has three other deletions. `operator/children/apply/recreate.rs` deletes a wanted child to change an
+//! immutable field, `stuck_pod.rs` a Pod that blocks the update of a StatefulSet, and `sweep.rs` the distant children of
+//! a parent that is gone.
 
 mod candidate;
 mod classify;

@@ -21,8 +21,8 @@ const CLUSTER_SCOPE: &str = "";
 
 /// True if pruning may run although calls have failed, because each failure is confined to one object or namespace.
 pub(in crate::reconcile) fn is_partial_failure(machine: &Machine<'_>) -> bool {
-    let is_cluster_parent = machine.parent.key.namespace() == CLUSTER_SCOPE;
-    let is_in_one_namespace = |id: &ChildRef| is_cluster_parent && id.key.namespace() != CLUSTER_SCOPE;
+    let is_in_one_namespace =
+        |id: &ChildRef| ![CLUSTER_SCOPE, machine.parent.key.namespace()].contains(&id.key.namespace());
     let is_confined = |id: &ChildRef| machine.run.children.is_shared(id) || is_in_one_namespace(id);
     has_ignored_failure(machine.run) && machine.run.calls.are_unfinished_within(is_confined)
 }
@@ -87,7 +87,7 @@ fn namespaces_with_replacements(machine: &Machine<'_>, candidates: &Candidates) 
     if namespaces.contains(CLUSTER_SCOPE) {
         return Namespaces::All;
     }
-    namespaces.insert(machine.parent.key.namespace().into());
+    namespaces.extend([CLUSTER_SCOPE, machine.parent.key.namespace()].map(String::from));
     // An unwanted workload or unwanted data may be moving to the namespace of the failure, with all that is beside it.
     for child in candidates.iter().filter(|candidate| candidate.part == Part::Child) {
         let resource = machine.caches.resource(&child.id);

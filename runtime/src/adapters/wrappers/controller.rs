@@ -60,6 +60,52 @@ macro_rules! controller_methods {
                     self
                 }
 
+                /// Like [`manages_kind`](Self::manages_kind), and lets a namespaced parent have these children in other
+                /// namespaces, or cluster-scoped.
+                ///
+                /// Whoever may write a parent then acts in all of the [controller's namespaces](Self::related), so check each
+                /// namespace that comes from a spec. [Children elsewhere](crate::manual::other_objects#children-elsewhere) has
+                /// an example.
+                ///
+                /// # Whose child it is
+                ///
+                /// The child's annotation has its parent's key and uid, and the parent's Namespace is its controlling owner. That
+                /// needs `get` on the Namespace, which is read once for each parent. There is no finalizer.
+                ///
+                /// `apply_child` fails with `NameTaken` for any object without that annotation, and for the child of a parent
+                /// with another key. A parent that is created again, or restored, takes over the children of its key. It prunes
+                /// those that it does not apply.
+                ///
+                /// The options `adopt`, `create_only`, `keep`, `outlive_parent` and `shared` are errors for such a child.
+                ///
+                /// # When it is deleted
+                ///
+                /// It is pruned like any child, and Kubernetes deletes it with the parent's Namespace. The controller also
+                /// deletes it once the server responds that the parent is gone, even with `--cascade=orphan`. A parent that a
+                /// selector hides is not gone, and neither is one whose CRD is missing.
+                ///
+                /// - After a parent's deletion, its children stay until a replica runs that watches both namespaces.
+                /// - A kind that [holds data](crate::Reconciler::holds_data) stays after its parent, because a restore can
+                ///   bring the child first.
+                /// - The controller deletes only an object that has the annotation, that owner, and its own entry in
+                ///   `managedFields`. So a child that was restored without them stays, unless a parent applies it again.
+                ///
+                /// # Panics
+                ///
+                /// As `manages_kind`. With namespaced parents, also:
+                ///
+                /// - For a built-in kind that runs Pods or holds data, such as Deployments, claims and Namespaces.
+                /// - In a shard by [`ShardBy::Uid`](crate::ShardBy::Uid).
+                /// - If the parents' resource was parsed from a name, and has no kind.
+                #[doc(alias = "cross-namespace")]
+                #[must_use]
+                #[track_caller]
+                pub fn manages_kind_elsewhere<U: Object>(self) -> Self {
+                    let mut controller = self.manages_kind::<U>();
+                    controller.builder = controller.builder.elsewhere();
+                    controller
+                }
+
                 /// Declares a kind for [`fetch`](crate::ContextExt::fetch). Use it for Secrets and ConfigMaps, of which an operator
                 /// reads only a few.
                 ///
@@ -253,6 +299,22 @@ macro_rules! controller_methods {
                     informer: &Informer<U>,
                 ) -> Self {
                     self.builder = self.builder.manages(informer);
+                    self
+                }
+
+                /// Like [`manages_kind_elsewhere`](Self::manages_kind_elsewhere), with an informer as for
+                /// [`manages`](Self::manages). If that names a namespace, the parents can reach no other through it.
+                ///
+                /// # Panics
+                ///
+                /// As `manages_kind_elsewhere`.
+                #[must_use]
+                #[track_caller]
+                pub fn manages_elsewhere<U: Object + $crate::client::api::adapter::imports::Serialize>(
+                    mut self,
+                    informer: &Informer<U>,
+                ) -> Self {
+                    self.builder = self.builder.manages(informer).elsewhere();
                     self
                 }
 

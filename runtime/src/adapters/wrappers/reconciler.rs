@@ -115,7 +115,7 @@ macro_rules! __reconciler {
             /// - A child that differs in each reconcile of the same inputs, such as a random password, is rewritten
             ///   three times. Then the reconcile fails.
             /// - In a namespace that is being deleted, the server refuses new children, and the parent waits with
-            ///   `NamespaceTerminating`. For a cluster-scoped parent, `apply_child` skips such a child unless it is create-only.
+            ///   `NamespaceTerminating`. Outside the parent's own, `apply_child` skips such a child unless it is create-only.
             /// - A thread cannot be cancelled, so there a timeout changes only the status. If blocking calls in async reconcilers
             ///   leave no thread free for 15 s, `/healthz` fails.
             /// - A claim, or a create-only Secret or ConfigMap, is created only once, unless it has `.recreate()`. An annotation of
@@ -285,7 +285,7 @@ macro_rules! __reconciler {
                 ///
                 /// It overrides [`may_prune`](Self::may_prune), and works for a built-in kind too. It does not affect shared fields,
                 /// or a child that you [recreate](crate::Child::recreate). The child is still deleted with its parent, unless it has
-                /// [`outlive_parent`](crate::Child::outlive_parent).
+                /// [`outlive_parent`](crate::Child::outlive_parent) or is [elsewhere](Controller::manages_kind_elsewhere).
                 pub fn holds_data<U: Object>(self) -> Self {
                     const { assert!(!U::DYNAMIC, "this type has no resource of its own: use holds_data_resource()") };
                     self.holds_data_resource(U::resource())
@@ -297,8 +297,8 @@ macro_rules! __reconciler {
                     self
                 }
 
-                /// Lets a cluster-scoped parent prune its other namespaces while `apply_child` fails in some. By default, no
-                /// child is pruned after a failure.
+                /// Lets a parent with children in many namespaces prune the others while `apply_child` fails in some. By
+                /// default, no child is pruned after a failure.
                 ///
                 /// Use it only if the reconciler ignores such an error, goes on with **all** other namespaces, and returns
                 /// [`End::complete`]. If it leaves its loop early, the children that it has not reached are deleted.
@@ -306,13 +306,14 @@ macro_rules! __reconciler {
                 /// An unwanted child still stays if the failed child may have been meant to replace it:
                 ///
                 /// - It is in a namespace where an apply has failed.
-                /// - It is cluster-scoped.
+                /// - It is cluster-scoped, or in the parent's namespace.
                 /// - Its namespace has an unwanted workload, custom resource or child that holds data. That object may
                 ///   be moving to the namespace of the failure.
                 /// - It is a ConfigMap, a Secret or a ServiceAccount, and its Namespace is an unwanted child too, or
                 ///   an unwanted cluster-scoped custom resource names it.
                 ///
-                /// No child at all is pruned after a failed read, or after a failed apply of a cluster-scoped object.
+                /// No child at all is pruned after a failed read, or after a failed apply of a cluster-scoped object or
+                /// in the parent's namespace.
                 /// A failed apply of shared fields on a Namespace counts as a failure inside that namespace.
                 pub fn prune_other_namespaces(mut self) -> Self {
                     self.policy.prunes_other_namespaces = true;

@@ -125,6 +125,13 @@ impl<T: Object> ControllerBuilder<T> {
         self
     }
 
+    /// Allows the kind of children that was declared last outside the namespace of their parent.
+    #[track_caller]
+    pub fn elsewhere(mut self) -> Self {
+        self.settings.allow_distant(&*self.primary.0);
+        self
+    }
+
     /// Declares a kind whose objects are fetched when they are read.
     #[track_caller]
     pub fn fetches(self, factory: &FactoryCore, resource: Resource) -> Self {

@@ -9,6 +9,7 @@ use crate::operators::reconcile::state::OperatorState;
 use informer_core::__private::needs::{ControllerUse, KindUse, Needs, StatusUse, Usage};
 use informer_core::__private::reconcile::PODS;
 use informer_core::operator::Need;
+use informer_core::selector::Shard;
 use std::collections::BTreeSet;
 
 /// What a controller's builder knew about its needs, beyond its sources and its `OperatorState`.
@@ -29,7 +30,25 @@ impl dyn AnyCache {
     }
 }
 
+/// Panics if `shard` takes only the keys of existing objects. Call it for a controller that allows children elsewhere.
+pub(super) fn refuse_shard_without_sweep(controller: &str, shard: Shard) {
+    assert!(
+        shard.contains("", "", None).is_some(),
+        "controller {controller}: with ShardBy::Uid, no shard would delete the children elsewhere of a parent that is \
+         gone; use ShardBy::Key or ShardBy::Namespace"
+    );
+}
+
 impl FactoryCore {
+    /// Panics if a controller, which was declared without a shard, could not run in `shard`.
+    pub(crate) fn check_fit_for(&self, shard: Shard) {
+        for controller in self.controllers() {
+            if controller.shared.operator.upgrade().is_some_and(|state| state.allows_distant()) {
+                refuse_shard_without_sweep(&controller.declared.name, shard);
+            }
+        }
+    }
+
     /// Adds what the controllers and informers need now.
     pub(crate) fn add_needs(&self, needs: &mut Needs) {
         let caches = self.registry().caches();
@@ -91,6 +110,7 @@ fn describe_operator(state: &OperatorState, controller: &mut ControllerUse) {
     controller.children = state.kinds.iter().filter_map(|kind| kind.cache.kind_use()).collect();
     controller.fetched = fetched.filter_map(|source| source.cache.kind_use()).collect();
     controller.has_rollout = state.fleet.is_some();
+    controller.has_distant_children = state.allows_distant();
     controller.has_reconciler = rules.has_reconciler;
     controller.has_finalizer = rules.policy.finalizers().next().is_some();
     controller.has_cleanup_deadline = rules.policy.cleanup_deadline.is_some();

@@ -25,7 +25,11 @@ impl ControllerCore {
         let is_first = self.supports_plan && self.plan_progress.lock().taken.insert(key.clone());
         // The cleanup of a parent that is being deleted usually calls other systems.
         is_first
-            && matches!(primary.lister().lookup(key), Lookup::Present(parent) if !parent.metadata().is_terminating())
+            && match primary.lister().lookup(key) {
+                Lookup::Present(parent) => !parent.metadata().is_terminating(),
+                Lookup::Gone => self.shared.operator.upgrade().is_some_and(|state| state.has_distant_children(key)),
+                Lookup::Undecodable(_) | Lookup::Unknown(_) => false,
+            }
     }
 
     pub(super) fn plan_entry<T: Send + Sync + 'static>(

@@ -24,8 +24,8 @@ use crate::operators::reconcile::session::Session;
 use crate::operators::reconcile::state::OperatorState;
 use informer_core::__private::decode::{Misfits, Variants, approximate_parent, decode_parent};
 use informer_core::__private::reconcile::{
-    Begin, Begun, Cached, Conclude, FollowUp, Function, WarnOfMisfit, WriteReport, dynamic, has_foreign_ready,
-    has_own_status, is_of_other_installation,
+    Begin, Begun, Cached, Caches, Conclude, FollowUp, Function, Sweep, WarnOfMisfit, WriteReport, dynamic,
+    has_foreign_ready, has_own_status, is_of_other_installation,
 };
 use informer_core::controller::{End, Outcome, Overdue, ReconcileError, Verdict};
 use informer_core::store::Lookup;
@@ -84,7 +84,7 @@ impl<T: Object + Serialize> Functions<T> {
         let scope = cx.scope.clone().expect("a controller's context has a scope");
         let parent = match cx.lookup(key) {
             Lookup::Present(parent) => parent,
-            Lookup::Gone => return done(),
+            Lookup::Gone => return sweep(scope, client),
             Lookup::Unknown(cause) => return failed(cause.into()),
             Lookup::Undecodable(_) if scope.is_follow_up => return done(),
             Lookup::Undecodable(object) => {
@@ -199,6 +199,20 @@ fn follow_up(
     Box::pin(async move {
         let session = Session::new(scope.state(), &scope.run, &*parent, client)?;
         session.drive(|machine| Ok(FollowUp::start(machine, &*parent))).await?;
+        Ok(Outcome::done())
+    })
+}
+
+/// Deletes the distant children of a parent that the cache lacks, if the server lacks it too.
+fn sweep(scope: Arc<ReconcileScope>, client: Arc<dyn SendRequest>) -> UserFuture<Outcome> {
+    let can_read_parent =
+        |state: &OperatorState| state.watches_namespace_of(&scope.run.key) && !state.are_parents_absent();
+    let Some(state) = scope.state().filter(|state| state.allows_distant() && can_read_parent(state)) else {
+        return done();
+    };
+    Box::pin(async move {
+        let parent = Sweep::stand_in(&*state, &scope.run.key).map_err(Error::from)?;
+        Session::new(Some(state), &scope.run, &parent, client)?.drive(Sweep::start).await?;
         Ok(Outcome::done())
     })
 }

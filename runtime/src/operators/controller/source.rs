@@ -3,7 +3,7 @@
 //! | Declared with | Attached by | A notification enqueues |
 //! |---|---|---|
 //! | `Controller::new` | [`primary`] | The object's own key |
-//! | `manages` | [`children`] | Its owner, and the keys that wait for it |
+//! | `manages` | [`children`] | Its owner or its distant parent, and the keys that wait for it |
 //! | `owns` | [`owned`] | Its owner |
 //! | `watches` | [`secondary`] | The mapper's keys |
 //!
@@ -161,6 +161,7 @@ pub(super) fn secondary<T: Object>(
     let may_block = owner_of.is_none();
     let mut options = options(informer, &context);
     options.on_quarantine = on_quarantine(&context, move |context, change| {
+        context.enqueue(context.distant_parents(change.before().into_iter().chain(change.after())), Priority::Normal);
         let Some(owner_of) = &owner_of else { return };
         let mut keys = Keys::default();
         for metadata in change.before().into_iter().chain(change.after()) {
@@ -238,6 +239,10 @@ fn attach<T: Object>(
         } else {
             let mut keys = Keys::default();
             mapper.map(event, &mut keys);
+            let states = event.old().into_iter().chain([event.object()]);
+            for parent in context.distant_parents(states.map(|state| state.metadata())) {
+                keys.push(parent);
+            }
             context.enqueue_mapped(keys, event.key(), event.cause(), update.as_ref());
         }
     });

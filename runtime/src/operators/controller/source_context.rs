@@ -131,6 +131,10 @@ impl SourceContext {
                 let key = event.key().to_key();
                 state.forget_if_deleted(&key);
                 self.core.state.lock().forget_if_gone(&key);
+                // A predicate may drop this event.
+                if state.has_distant_children(&key) {
+                    self.enqueue([key.clone()], Priority::Normal);
+                }
                 // With a finalizer, a deletion shows as an update first. Only a relist may have missed that.
                 let metadata = event.object().metadata();
                 if event.cause() == Cause::Watch && !metadata.is_terminating() {
@@ -187,6 +191,7 @@ impl SourceContext {
         {
             let namespace = if self.core.cluster_scoped { "" } else { event.key().namespace() };
             let owner = metadata.owners().find(|owner| owner.controller).map(|owner| Key::new(namespace, owner.name));
+            let owner = state.distant_parent(metadata).or(owner);
             // An object that stops passing the informer's filter is reported as deleted too, without a final state.
             let may_be_filtered_out =
                 matches!(event, Notification::Deleted { cause: Cause::Watch, final_state_known: false, .. });
@@ -197,6 +202,13 @@ impl SourceContext {
         if !waiters.is_empty() {
             self.enqueue(waiters, Priority::Normal);
         }
+    }
+
+    /// For [`SourceRole::Children`]: the parents that these states of a distant child name. They are not its owners.
+    pub(super) fn distant_parents<'a, M: Meta + 'a>(&self, states: impl Iterator<Item = &'a M>) -> Vec<Key> {
+        let is_child = matches!(self.role, SourceRole::Children { .. });
+        let Some(state) = is_child.then(|| self.core.shared.operator.upgrade()).flatten() else { return Vec::new() };
+        states.filter_map(|child| state.distant_parent(child)).collect()
     }
 
     /// For [`SourceRole::Children`]: enqueues the keys that wait for an object which has changed, but is not cached.

@@ -286,9 +286,10 @@ impl ControllerState {
     }
 
     /// Removes the timer and the failures of a `Reconciler`'s parent that is gone, for which it would not be called.
-    /// Any other controller may have work left for such a key.
+    /// Any other controller may have work left for such a key, and so does one with distant children to delete.
     pub(super) fn forget_if_gone(&mut self, key: &Key) {
-        if self.is_reconciler() && self.caches.all.first().is_some_and(|primary| !primary.has_object(key, None)) {
+        let Some((operator, primary)) = self.operator.as_ref().zip(self.caches.all.first()) else { return };
+        if operator.rules.has_reconciler && !primary.has_object(key, None) && !operator.has_distant_children(key) {
             forget_key(&mut self.dispatcher, key);
             self.failing.forget(key);
         }
@@ -297,8 +298,10 @@ impl ControllerState {
     /// Drops the queued keys of a `Reconciler`'s parents that are gone. On a standby, no worker takes them.
     fn sweep_queue(&mut self) {
         let is_due = self.is_reconciler() && self.dispatcher.queue().len() >= self.sweep_length;
-        if is_due && let Some(primary) = self.caches.all.first() {
-            retain_queued(&mut self.dispatcher, |key| primary.has_object(key, None));
+        if is_due && let Some((operator, primary)) = self.operator.as_ref().zip(self.caches.all.first()) {
+            retain_queued(&mut self.dispatcher, |key| {
+                primary.has_object(key, None) || operator.has_distant_children(key)
+            });
             self.sweep_length = MIN_SWEEP_LENGTH.max(2 * self.dispatcher.queue().len());
         }
     }

@@ -1,25 +1,26 @@
 //! [`Objects`]: finds the children of a parent in an informer's cache, through one index.
 //!
-//! The index has five sorts of values. The first three rows exclude each other, and the first that applies decides. The
+//! The index has six sorts of values. The first four rows exclude each other, and the first that applies decides. The
 //! values of the last two rows are added to those.
 //!
 //! | The object | Its values | Queried by |
 //! |---|---|---|
+//! | is a distant child | `distant/…` with its parent's key, and that parent's uid | `distant`, `children` |
 //! | has a controlling owner | the owner's uid | `children`, `possible_children`, `unwanted` |
 //! | is a prunable child, as after a restore from a backup | `restored…`, with parts of its key | `orphans` |
 //! | is a kept child that does not record where its parent is | `unlocated/NAMESPACE` | `unlocated_parents` |
-//! | is any child without an owner | `ownerless/NAMESPACE/`, and its parent's name if it has that | `possible_children` |
+//! | is any other child without an owner | `ownerless/NAMESPACE/`, and its parent's name if it has that | `possible_children` |
 //! | is a `DynamicObject` with shared fields | the field manager of each parent that has some | `shared` |
 
 use crate::base::error::Error;
 use crate::informers::informer::InformerHandle;
 use informer_core::__private::children::{
-    Parent, is_child_of, is_prunable_child_of, ownerless_index_value, shared_managers, unlocated_parent,
+    DistantChild, Parent, is_child_of, is_prunable_child_of, ownerless_index_value, shared_managers, unlocated_parent,
 };
 use informer_core::__private::reconcile::{Cached, KeyAndObject, Unwanted};
 use informer_core::__private::rollout::{is_restored_child_of, restored_index_query, restored_index_values};
 use informer_core::object::Meta;
-use informer_core::{DynamicObject, Key, Obj, Object};
+use informer_core::{DynamicObject, Key, LossyObjectMeta, Obj, Object};
 use serde::Serialize;
 use std::any::Any;
 use std::collections::BTreeSet;
@@ -35,6 +36,9 @@ pub(super) trait Objects: Send + Sync {
     fn orphans(&self, parent: &Key, manager: &str) -> Result<Vec<KeyAndObject>, Error>;
     fn possible_children(&self, parent: &Parent, namespaces: &BTreeSet<&str>) -> Result<BTreeSet<Key>, Error>;
     fn unwanted(&self, parent: &Parent, is_wanted: &dyn Fn(&Key) -> bool) -> Result<Vec<Unwanted>, Error>;
+    fn distant(&self, index_value: &str, is_wanted: &dyn Fn(&Key) -> bool) -> Result<Vec<Unwanted>, Error>;
+    /// True if [`distant`](Self::distant) has a child that decodes. It is safe to call under a lock.
+    fn has_distant(&self, index_value: &str) -> bool;
     fn shared(&self, manager: &str) -> Result<Vec<Key>, Error>;
     /// The uids that the kept children in this namespace name without saying where to find them.
     fn unlocated_parents(&self, namespace: &str) -> Result<Vec<String>, Error>;
@@ -51,19 +55,36 @@ pub(super) fn add_index<K: Object>(informer: &InformerHandle<K>) {
 fn index_values<K: Object>(child: &Obj<K>) -> Vec<String> {
     let metadata = child.metadata();
     let owner = metadata.owners().find(|owner| owner.controller);
-    let mut values = match &owner {
-        Some(owner) => vec![owner.uid.to_string()],
-        None if is_prunable_child_of(metadata, None) => restored_index_values(child.key()),
-        None if unlocated_parent(metadata).is_some() => vec![unlocated(child.key().namespace())],
-        None => Vec::new(),
+    let distant = DistantChild::of(metadata);
+    let mut values = match (&distant, &owner) {
+        (Some(distant), _) => distant.index_values(),
+        (None, Some(owner)) => vec![owner.uid.to_string()],
+        (None, None) if is_prunable_child_of(metadata, None) => restored_index_values(child.key()),
+        (None, None) if unlocated_parent(metadata).is_some() => vec![unlocated(child.key().namespace())],
+        (None, None) => Vec::new(),
     };
-    if owner.is_none() {
+    if owner.is_none() && distant.is_none() {
         values.extend(ownerless_index_value(child.key().namespace(), metadata));
     }
     if let Some(object) = (&**child as &dyn Any).downcast_ref::<DynamicObject>() {
         values.extend(shared_managers(object));
     }
     values
+}
+
+/// Removes the outdated state of an object that does not decode, and adds the object if it has this `index_value`.
+fn replace_with_undecodable(
+    unwanted: &mut Vec<Unwanted>,
+    key: &Key,
+    metadata: &LossyObjectMeta,
+    index_value: &str,
+    is_wanted: &dyn Fn(&Key) -> bool,
+) {
+    unwanted.retain(|outdated| outdated.key != *key);
+    let is_found = DistantChild::of(metadata).is_some_and(|it| it.index_values().iter().any(|it| it == index_value));
+    if is_found && !is_wanted(key) {
+        unwanted.push(Unwanted { key: key.clone(), uid: metadata.uid.clone(), cached: None });
+    }
 }
 
 fn unlocated(namespace: &str) -> String {
@@ -131,6 +152,24 @@ impl<K: Object + Serialize> Objects for InformerHandle<K> {
         // An owner reference does not reach across namespaces.
         unwanted.retain(|child| ["", child.key.namespace()].contains(&parent.key.namespace()));
         Ok(unwanted)
+    }
+
+    fn distant(&self, index_value: &str, is_wanted: &dyn Fn(&Key) -> bool) -> Result<Vec<Unwanted>, Error> {
+        let mut unwanted = Vec::new();
+        for child in self.by_index_of::<String>(OWNER_INDEX)?.try_get(index_value)?.iter() {
+            let key = child.key().to_key();
+            if !is_wanted(&key) {
+                unwanted.push(Unwanted { key, uid: child.uid().to_string(), cached: Some(Box::new(child.clone())) });
+            }
+        }
+        for child in self.0.store.undecodable().iter() {
+            replace_with_undecodable(&mut unwanted, child.key(), child.metadata(), index_value, is_wanted);
+        }
+        Ok(unwanted)
+    }
+
+    fn has_distant(&self, index_value: &str) -> bool {
+        self.by_index_of::<String>(OWNER_INDEX).is_ok_and(|index| index.count(index_value) > 0)
     }
 
     fn shared(&self, manager: &str) -> Result<Vec<Key>, Error> {

@@ -30,6 +30,8 @@ pub(crate) struct ChildKind {
     pub(crate) waiting: Arc<Mutex<Dependencies>>,
     /// Set for the StatefulSets of a `Reconciler`.
     pub(crate) claims: Option<Claims>,
+    /// The parents are namespaced, and may have these children elsewhere.
+    pub(crate) allows_distant: bool,
     /// Judges the readiness of the children.
     pub(super) tracker: Arc<Tracker>,
     /// The queries that depend on the object type.
@@ -59,6 +61,7 @@ pub(crate) fn child_kind<K: Object + Serialize>(informer: &InformerHandle<K>) ->
         cache: informer.0.clone(),
         waiting: Arc::new(Mutex::new(Dependencies::new(random_seed()))),
         claims: None,
+        allows_distant: false,
         tracker: Arc::new(Tracker { resource, memory: Mutex::default(), is_explored, owner: OnceLock::new() }),
         objects: Box::new(informer.clone()),
         is_metadata_only: K::is_metadata_only(),
@@ -138,6 +141,14 @@ impl ChildCache for ChildKind {
 
     fn unwanted(&self, parent: &Parent, is_wanted: &dyn Fn(&Key) -> bool) -> Result<Vec<Unwanted>, Failure> {
         Ok(self.objects.unwanted(parent, is_wanted)?)
+    }
+
+    fn allows_distant(&self) -> bool {
+        self.allows_distant
+    }
+
+    fn distant(&self, index_value: &str, is_wanted: &dyn Fn(&Key) -> bool) -> Result<Vec<Unwanted>, Failure> {
+        Ok(self.objects.distant(index_value, is_wanted)?)
     }
 
     fn can_share(&self, key: &Key) -> bool {

@@ -11,7 +11,9 @@ use crate::client::api::adapter::Verbs;
 use crate::client::api::event::{Event, Reporter};
 use crate::client::api::finalizer::FinalizerEdit;
 use crate::client::api::{DeleteOptions, FieldValidation, ListOptions, Operation, PatchType, PropagationPolicy};
-use informer_core::__private::children::{ApplyRequest, Deletion, Dependents, Parent, PatchFormat, Purpose};
+use informer_core::__private::children::{
+    ApplyRequest, Deletion, Dependents, NAMESPACES, Parent, PatchFormat, Purpose,
+};
 use informer_core::__private::reconcile::{PODS, Request};
 use informer_core::__private::rollout::CREATION_NOTE;
 use informer_core::__private::status::status_manager;
@@ -48,6 +50,7 @@ impl Sender<'_> {
                 Some(body) => Ok(body),
                 None => self.get(parents, key).await,
             },
+            Request::GetNamespace => self.get(&NAMESPACES, &Key::new("", key.namespace())).await,
             Request::PatchParent(patch) => self.patch(self.verbs(parents), key, PatchFormat::Merge, &patch).await,
             Request::ProbeParent(patch) => {
                 self.patch(self.dry_run(parents, None), key, PatchFormat::Merge, &patch).await

@@ -12,6 +12,7 @@ use crate::base::error::Error;
 use crate::base::sync::atomic::{AtomicU64, Ordering};
 use crate::base::sync::{Arc, Mutex, OnceLock, Weak};
 use crate::informers::informer::AnyCache;
+use informer_core::__private::children::{DistantChild, distant_index_value};
 use informer_core::__private::controller::{Dependencies, Query};
 use informer_core::__private::needs::Permission;
 use informer_core::__private::readiness::ReadinessRule;
@@ -19,6 +20,7 @@ use informer_core::__private::reconcile::{
     Caches, ChildCache, ChildRef, ClaimCache, FleetCache, Limitation, ParentMemory, Rules, SharedPace,
 };
 use informer_core::controller::{Finished, Verdict};
+use informer_core::object::Meta;
 use informer_core::{Key, Resource};
 use std::any::Any;
 use std::collections::{BTreeSet, HashMap};
@@ -170,6 +172,29 @@ impl OperatorState {
         }
         // `memory` creates a record, which would stay for good if the parent is gone.
         self.forget_if_deleted(parent);
+    }
+
+    /// True if the parents are namespaced, and may have children elsewhere.
+    pub(crate) fn allows_distant(&self) -> bool {
+        self.kinds.iter().any(|kind| kind.allows_distant)
+    }
+
+    /// The parent that `child` names, if it is a distant child of this controller.
+    pub(crate) fn distant_parent(&self, child: &impl Meta) -> Option<Key> {
+        let child = self.allows_distant().then(|| DistantChild::of(child))??;
+        child.parent(&self.rules.parents, self.manager()).filter(|parent| self.watches_namespace_of(parent))
+    }
+
+    /// False for a parent that is left to another installation, and that this one may not be allowed to read.
+    pub(crate) fn watches_namespace_of(&self, parent: &Key) -> bool {
+        self.primary.upgrade().is_some_and(|primary| primary.covers(parent.namespace()))
+    }
+
+    /// True if a distant child names `parent`, which then has work to do even if it is gone. It is safe to call under a
+    /// lock.
+    pub(crate) fn has_distant_children(&self, parent: &Key) -> bool {
+        let value = || distant_index_value(&self.rules.parents, parent, self.manager());
+        self.kinds.iter().any(|kind| kind.allows_distant && kind.objects.has_distant(&value()))
     }
 
     /// True if the primary cache has an object with this key, even one that does not decode.

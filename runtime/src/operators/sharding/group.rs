@@ -254,7 +254,10 @@ impl ShardGroup {
     pub(crate) fn declare(&self, manager: &FactoryCore) -> Needs {
         let mut needs = Needs::new(&manager.config().namespace);
         needs.add_shards(self.key());
-        self.inspect_declaration(manager, |factory| factory.add_needs(&mut needs));
+        self.inspect_declaration(manager, |factory| {
+            factory.check_fit_for(self.shards[0]);
+            factory.add_needs(&mut needs);
+        });
         needs
     }
 

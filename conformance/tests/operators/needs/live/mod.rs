@@ -8,6 +8,7 @@ mod permissions;
 mod protection;
 mod refusals;
 mod rivals;
+mod sharing;
 
 use super::*;
 use crate::one_way::{condition, log};

@@ -1,4 +1,5 @@
 //! Controllers of objects that are not theirs.
 
+mod elsewhere;
 mod live;
 mod simulated;

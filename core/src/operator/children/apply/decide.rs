@@ -170,11 +170,14 @@ impl Apply<'_> {
 
     /// True if `object` is this parent's child, or is adopted without `Child::adopt` or a check of a former parent.
     fn is_ours(&self, object: &Value) -> bool {
+        if self.desired.conflict_of_distance(self.setting.parent, object).is_some() {
+            return false;
+        }
         let was_applied = self.history.memory.was_applied(metadata(object).uid().unwrap_or_default());
         match Relation::of(object, self.setting.parent, was_applied) {
             Relation::Marked | Relation::Unmarked | Relation::Legacy => true,
             Relation::EarlierParent(marker) => !marker.keep,
-            Relation::OtherManager(_) | Relation::Unowned | Relation::Controlled(_) => false,
+            Relation::OtherManager(_) | Relation::Unowned | Relation::Controlled(_) | Relation::OtherOrigin(_) => false,
         }
     }
 }

@@ -18,7 +18,7 @@ use super::compare::{drops_list_part, includes};
 use super::facts::{RefusedDraft, Subject};
 use super::path::{Path, names};
 use crate::operator::children::immutable::{History, ImmutableField};
-use crate::operator::children::marker::content_hash;
+use crate::operator::children::marker::{Marker, content_hash};
 use crate::operator::children::refusal::Refusal;
 use crate::operator::children::relation::Relation;
 use crate::operator::children::step::ANCHOR;
@@ -178,19 +178,28 @@ impl Subject<'_> {
         let Subject { desired, parent, live } = self;
         // Only the object can show that it is our child. What this process remembers does not count.
         let is_known_child = false;
+        // In another's namespace, a marker alone is no proof that allows a deletion.
+        if desired.is_distant() && metadata(live).apply_of(&parent.manager).is_none() {
+            return false;
+        }
         match Relation::of(live, parent, is_known_child) {
-            Relation::Marked => match desired.changed_secret_key(live) {
-                // The content hash omits a Secret's values. We write only `data`, so `stringData` shows another client.
-                Some(key) => !is_written_as_string_data(live, key),
-                None => content_hash(live) != content_hash(desired.body()),
-            },
+            // A distant child outlasts a parent that is created again at once, and is then that one's.
+            Relation::Marked | Relation::EarlierParent(Marker { origin: Some(_), .. }) => {
+                match desired.changed_secret_key(live) {
+                    // The content hash omits a Secret's values. We write only `data`, so `stringData` shows another client.
+                    Some(key) => !is_written_as_string_data(live, key),
+                    None => content_hash(live) != content_hash(desired.body()),
+                }
+            }
             // Only our applies state the anchor. An entry without it was taken over, and has another author's values.
             Relation::Unmarked | Relation::Legacy => metadata(live).managed_fields().any(|entry| {
                 entry.is_apply_of(&parent.manager) && FieldSet(entry.metadata_fields()).field(ANCHOR).owns_any()
             }),
-            Relation::EarlierParent(_) | Relation::OtherManager(_) | Relation::Unowned | Relation::Controlled(_) => {
-                false
-            }
+            Relation::EarlierParent(_)
+            | Relation::OtherManager(_)
+            | Relation::Unowned
+            | Relation::Controlled(_)
+            | Relation::OtherOrigin(_) => false,
         }
     }
 }

@@ -12,7 +12,7 @@ use crate::informers::informer::{AnyCache, InformerHandle, InformerSpec};
 use crate::informers::workqueue::RateLimiter;
 use crate::operators::controller::caches::SourceCaches;
 use crate::operators::controller::every_replica::EveryReplica;
-use crate::operators::controller::needs::Declared;
+use crate::operators::controller::needs::{Declared, refuse_shard_without_sweep};
 use crate::operators::controller::related::Related;
 use crate::operators::controller::relists::Relists;
 use crate::operators::controller::rivals::refuse_rival;
@@ -30,7 +30,7 @@ use crate::operators::reconcile::kinds::{ChildKind, child_kind};
 use crate::operators::reconcile::pace::DiagnosisPace;
 use crate::operators::reconcile::read_source::{ReadSource, Stamp};
 use crate::operators::reconcile::state::OperatorState;
-use informer_core::__private::children::can_be_child;
+use informer_core::__private::children::{can_be_child, check_distant_kind};
 use informer_core::__private::controller::{Admission, Concurrency};
 use informer_core::__private::readiness::ReadinessRule;
 use informer_core::__private::reconcile::{Installation, Policy, Rules, is_stateful_set};
@@ -159,6 +159,21 @@ impl Settings {
         spec.demand = Demand::ChildrenOf(vec![primary.scope().resource.clone()], can_be_child);
         let informer = self.related(factory, Arc::clone(&primary)).informer(spec);
         self.add_children(&informer, primary);
+    }
+
+    /// Lets the objects in `parents` have the kind of children that was added last outside their namespace.
+    #[track_caller]
+    pub(super) fn allow_distant(&mut self, parents: &dyn AnyCache) {
+        let resource = &parents.scope().resource;
+        // A cluster-scoped parent owns its children wherever they are.
+        let Some(kind) = self.child_kinds.last_mut().filter(|_| resource.namespaced) else { return };
+        if let Err(why) = check_distant_kind(resource, &kind.resource) {
+            panic!("controller {}: {why}", self.name);
+        }
+        if let Some(shard) = parents.shard() {
+            refuse_shard_without_sweep(&self.name, shard);
+        }
+        kind.allows_distant = true;
     }
 
     pub(super) fn add_reads<U: Object>(&mut self, informer: &InformerHandle<U>, reads: Arc<ReadSource>) {

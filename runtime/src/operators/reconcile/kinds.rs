@@ -32,6 +32,8 @@ pub(crate) struct ChildKind {
     pub(crate) ignores_status: Arc<OnceLock<()>>,
     /// Set for the StatefulSets of a `Reconciler`.
     pub(crate) claims: Option<Claims>,
+    /// The parents are namespaced, and may have these children elsewhere.
+    pub(crate) allows_distant: bool,
     /// Judges the readiness of the children.
     pub(super) tracker: Arc<Tracker>,
     /// The queries that depend on the object type.
@@ -62,6 +64,7 @@ pub(crate) fn child_kind<K: Object + Serialize>(informer: &InformerHandle<K>) ->
         waiting: Arc::new(Mutex::new(Dependencies::new(random_seed()))),
         ignores_status: Arc::new(OnceLock::new()),
         claims: None,
+        allows_distant: false,
         tracker: Arc::new(Tracker { resource, memory: Mutex::default(), is_explored, owner: OnceLock::new() }),
         objects: Box::new(informer.clone()),
         is_metadata_only: K::is_metadata_only(),
@@ -141,6 +144,14 @@ impl ChildCache for ChildKind {
 
     fn unwanted(&self, parent: &Parent, is_wanted: &dyn Fn(&Key) -> bool) -> Result<Vec<Unwanted>, Failure> {
         Ok(self.objects.unwanted(parent, is_wanted)?)
+    }
+
+    fn allows_distant(&self) -> bool {
+        self.allows_distant
+    }
+
+    fn distant(&self, index_value: &str, is_wanted: &dyn Fn(&Key) -> bool) -> Result<Vec<Unwanted>, Failure> {
+        Ok(self.objects.distant(index_value, is_wanted)?)
     }
 
     fn can_share(&self, key: &Key) -> bool {

@@ -57,7 +57,10 @@ fn identify(machine: &Machine<'_>, child: Child) -> Result<(ChildRef, Desired), 
 /// The uid of the owner of a distant child of this `resource`. The error completes a sentence about that child.
 fn namespace_uid(machine: &Machine<'_>, resource: &Resource) -> Result<String, String> {
     if !machine.caches.distant_kinds().any(|(_, kind)| kind.resource() == resource) {
-        return Err("its parent cannot own it; to allow that, use Controller::manages_kind_elsewhere".into());
+        return Err(
+            "its parent cannot own it; Controller::manages_kind_elsewhere allows that for kinds without Pods or data"
+                .into(),
+        );
     }
     let uid = machine.memory.home.uid(machine.parent);
     uid.map(String::from).ok_or_else(|| "that Namespace has to own it, but the parent is gone or going".into())

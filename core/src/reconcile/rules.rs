@@ -52,8 +52,15 @@ impl Policy {
     ///
     /// # Errors
     ///
-    /// If it is a custom kind, of which the library cannot know that. The message says what to declare.
-    pub fn check_children(&self, kind: &Resource) -> Result<(), String> {
+    /// If it is a custom kind, of which the library cannot know that. The message says what to declare. Also if the kind
+    /// holds data and `allows_distant` children, whose passwords would be swept without them.
+    pub fn check_children(&self, kind: &Resource, allows_distant: bool) -> Result<(), String> {
+        if allows_distant && includes(&self.data_kinds, kind) {
+            return Err(format!(
+                "{kind} hold data, so they cannot be outside their parent's namespace; declare them with \
+                 Controller::manages_kind, or make the parents' kind cluster-scoped"
+            ));
+        }
         if is_built_in_group(&kind.group) || includes(&self.prunable, kind) || includes(&self.data_kinds, kind) {
             return Ok(());
         }

@@ -48,6 +48,8 @@ async fn reconcile(
         return Ok(End::waiting("NoNamespace", "its Namespace is not cached yet"));
     };
     let source = cx.fetch::<Secret>(&Key::new(key.namespace(), name)).await?;
+    // A copy is no source, or two Shares would keep a deleted Secret alive for each other.
+    let source = source.filter(|secret| !secret.metadata().owners().any(|owner| owner.kind == "Namespace"));
     // The spec names no namespace, so a user cannot reach another tenant.
     let (Some(source), Some(tenant)) = (source, home.metadata().label(TENANT)) else {
         cx.report_condition(Condition::new("Ready", false, "NotShared", "its Secret or its tenant is missing"))?;

@@ -131,7 +131,10 @@ impl Desired {
             (None, None) => return None,
             (_, Some(marker)) if !parent.is_origin_of(&marker) => return None,
             (None, Some(_)) => "it is a copy of a child in another namespace",
-            (Some(_), None) => "it is not this parent's child, and no object outside a parent's namespace is adopted",
+            (Some(_), None) => {
+                "it is not this parent's child, and no object outside a parent's namespace is adopted; \
+                                if it was, delete it, and it is created again"
+            }
             (Some(namespace), Some(_)) if owner.is_none_or(|owner| owner.has_uid(&namespace.uid)) => return None,
             (Some(_), Some(_)) => "its owner is not the Namespace that its parent is in",
         };

@@ -70,7 +70,7 @@ macro_rules! controller_methods {
                 /// # Whose child it is
                 ///
                 /// The child's annotation has its parent's key and uid, and the parent's Namespace is its controlling owner. That
-                /// needs `get` on the Namespace, which is read once for each parent. There is no finalizer.
+                /// needs `get` on the Namespace, in a ClusterRole, and a read for each parent. There is no finalizer.
                 ///
                 /// `apply_child` fails with `NameTaken` for any object without that annotation, and for the child of a parent
                 /// with another key. A parent that is created again, or restored, takes over the children of its key. It prunes
@@ -85,16 +85,16 @@ macro_rules! controller_methods {
                 /// selector hides is not gone, and neither is one whose CRD is missing.
                 ///
                 /// - After a parent's deletion, its children stay until a replica runs that watches both namespaces.
-                /// - A kind that [holds data](crate::Reconciler::holds_data) stays after its parent, because a restore can
-                ///   bring the child first.
                 /// - The controller deletes only an object that has the annotation, that owner, and its own entry in
                 ///   `managedFields`. So a child that was restored without them stays, unless a parent applies it again.
+                /// - A child whose annotation was removed, as by `kubectl replace`, is neither repaired nor deleted.
                 ///
                 /// # Panics
                 ///
                 /// As `manages_kind`. With namespaced parents, also:
                 ///
                 /// - For a built-in kind that runs Pods or holds data, such as Deployments, claims and Namespaces.
+                /// - At the start, for a kind with [`holds_data`](crate::Reconciler::holds_data).
                 /// - In a shard by [`ShardBy::Uid`](crate::ShardBy::Uid).
                 /// - If the parents' resource was parsed from a name, and has no kind.
                 #[doc(alias = "cross-namespace")]

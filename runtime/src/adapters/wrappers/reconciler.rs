@@ -284,7 +284,7 @@ macro_rules! __reconciler {
                 ///
                 /// It overrides [`may_prune`](Self::may_prune), and works for a built-in kind too. It does not affect shared fields,
                 /// or a child that you [recreate](crate::Child::recreate). The child is still deleted with its parent, unless it has
-                /// [`outlive_parent`](crate::Child::outlive_parent) or is [elsewhere](Controller::manages_kind_elsewhere).
+                /// [`outlive_parent`](crate::Child::outlive_parent).
                 pub fn holds_data<U: Object>(self) -> Self {
                     const { assert!(!U::DYNAMIC, "this type has no resource of its own: use holds_data_resource()") };
                     self.holds_data_resource(U::resource())

@@ -244,7 +244,8 @@ impl Settings {
     /// Panics if a `Reconciler` has not said what the library cannot know about a custom kind.
     pub(super) fn refuse_undeclared_kinds(&self, parents: &Resource) {
         let Some(policy) = &self.policy else { return };
-        let check_children = || self.child_kinds.iter().try_for_each(|kind| policy.check_children(&kind.resource));
+        let check_children =
+            || self.child_kinds.iter().try_for_each(|kind| policy.check_children(&kind.resource, kind.allows_distant));
         if let Err(why) = policy.check_parents(parents).and_then(|()| check_children()) {
             panic!("controller {}: {why}", self.name);
         }

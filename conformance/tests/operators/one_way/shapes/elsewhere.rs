@@ -183,8 +183,8 @@ fn what_cannot_be_swept_safely_is_refused_at_the_start() {
         let message = refusal(base().controller(move |dbs| copying(declare(dbs), "1")));
         assert!(message.contains("run Pods or hold data"), "{message}");
     }
-    let message = refusal(base().controller(|dbs| copying(dbs, "1").holds_data::<Secret>()));
-    assert!(message.contains("secrets hold data"), "{message}");
+    let message = refusal(base().controller(|dbs| copying(dbs, "1").holds_data::<ConfigMap>()));
+    assert!(message.contains("configmaps hold data"), "{message}");
     let by_uid = Sharding::new("dbs", 2).by(ShardBy::Uid);
     let message = refusal(base().sharded(by_uid, InformerSpec::new, |dbs| copying(dbs, "1")));
     assert!(message.contains("ShardBy::Uid"), "{message}");

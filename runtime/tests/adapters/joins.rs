@@ -64,8 +64,8 @@ fn enqueue_mapped_maps_both_versions_deletions_and_objects_that_do_not_decode() 
 
         let keys_after = |key: &str, value: Option<&str>| {
             match value {
-                Some(value) => _ = put(&served, key, value),
-                None => _ = delete(&served, key),
+                Some(value) => put(&served, key, value),
+                None => delete(&served, key),
             }
             block_on(factory.catch_up(LONG)).unwrap();
             collector.take_flushed()

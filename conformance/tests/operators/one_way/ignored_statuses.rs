@@ -30,7 +30,8 @@ fn runs_for_usage(site: &Site, ignores: bool, change_usage: impl Fn(usize)) -> u
     runs.store(0, Relaxed);
     for used in 1..=3 {
         change_usage(used);
-        until("the usage", || site.get("resourcequotas", "q")["status"]["used"]["secrets"] == used.to_string());
+        let quantity = used.to_string();
+        until("the usage", || site.get("resourcequotas", "q")["status"]["used"]["secrets"] == quantity);
         site.cluster.wait_idle(running.factory()).unwrap();
     }
     let for_usage = runs.load(Relaxed);

@@ -137,7 +137,8 @@ fn undeclared_kind_and_unsafe_options_are_refused() {
     world.play([apply(&undeclared)]);
     world.assert_ready_says("ReconcileFailed", "Controller::manages_kind_elsewhere");
 
-    let options: [(fn(Child) -> Child, &str); 5] = [
+    type WithOption = fn(Child) -> Child;
+    let options: [(WithOption, &str); 5] = [
         (Child::adopt, "option adopt"),
         (Child::create_only, "option create_only"),
         (Child::keep, "option keep"),

@@ -382,7 +382,8 @@ impl ManagerCore {
         }
         let is_searching = match self.poll_other_installations() {
             Poll::Ready(Err(error)) => return self.begin_drain(now, Err(error)),
-            search => search.is_pending(),
+            Poll::Ready(Ok(())) => false,
+            Poll::Pending => true,
         };
         let lagging = self.handle.factory().lagging();
         let may_skip = self.starts_independently && self.planning.is_none();

@@ -11,7 +11,7 @@
 //!
 //! If the later call is the Secret's, it fails after its write, because Pods may need the Secret already. If it is that
 //! of a new StatefulSet, it fails before its write, so no data is created. That of an existing one goes on, because its
-//! write may be the very edit that retains the claims.
+//! write may be the very edit that retains the claims. So does that of a missing one whose Secret outlives already.
 
 use super::caches::ChildRef;
 use super::failure::Failure;
@@ -75,8 +75,8 @@ fn require_stated_lifetime(machine: &mut Machine<'_>, id: &ChildRef) -> Result<(
             set.key,
             secret.key.name()
         );
-        let updates_set = *id == set && machine.caches.kind(set.kind).get(&set.key).is_some();
-        if has_note(machine, &secret, CHECKED) && !updates_set {
+        let had_data = machine.caches.kind(set.kind).get(&set.key).is_some() || has_note(machine, &secret, OUTLIVES);
+        if has_note(machine, &secret, CHECKED) && !(*id == set && had_data) {
             return Err(Failure::Refused(advice));
         }
         let warning = format!("{advice}. This one outlives its parent, but a new parent fails. This is reported once");

@@ -144,3 +144,16 @@ fn password_keeps_outliving_without_its_stateful_set_until_it_is_disposable() {
     world.play([Call::Apply(secret().recreate())]);
     assert!(world.owns_secret());
 }
+
+#[test]
+fn deleted_stateful_set_returns_if_its_password_already_outlives() {
+    let mut world = World::new(0, scripted());
+    world.play([secret(), deleting_claims()].map(Call::Apply));
+    let retaining = set(json!({"persistentVolumeClaimRetentionPolicy": {"whenDeleted": "Retain"}}));
+    world.play([secret(), retaining].map(Call::Apply));
+    assert!(!world.owns_secret());
+    world.server.delete(&set_id());
+    world.happen(Failover, 0);
+    world.run_again();
+    assert!(world.exists(&set_id()) && !world.owns_secret());
+}

@@ -51,6 +51,11 @@ impl Installation {
         let record = self.annotations.iter().filter_map(|name| annotation(name)).find(|it| *it != self.record)?;
         Some(record.strip_prefix("1 ").unwrap_or(record))
     }
+
+    /// True if a parent records that the children with this field manager are this installation's.
+    pub(crate) fn owns_children<'a>(&self, annotation: impl Fn(&str) -> Option<&'a str>) -> bool {
+        annotation(&self.annotations[0]) == Some(&self.record)
+    }
 }
 
 /// Limits how often the record of one parent is written.

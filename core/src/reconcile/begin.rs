@@ -13,7 +13,7 @@
 
 use super::caches::Cached;
 use super::failure::{ErrorClass, Failure};
-use super::installation::{hanging_deletion, is_left_to_other, recording};
+use super::installation::{hanging_deletion, has_children_to_prune, is_left_to_other, recording};
 use super::io::{Limitation, Notice, Request, dynamic};
 use super::machine::{Machine, Procedure, StepResult};
 use super::report::WriteReport;
@@ -352,9 +352,12 @@ fn is_outdated_canary(machine: &Machine<'_>, cached: &dyn Cached) -> bool {
 
 /// Ends without a teardown, because the deselected `parent` records another installation.
 fn leave_to_other_installation<'a>(machine: &mut Machine<'_>, parent: &dyn Cached) -> State<'a> {
-    machine.run.leave_to_other_installation();
     machine.memory.rely_on_finalizer();
     machine.memory.cancel_cleanup();
+    if has_children_to_prune(machine, parent) {
+        return State::Done;
+    }
+    machine.run.leave_to_other_installation();
     // The other installation keeps the notes, and may remove one.
     machine.memory.created.retain(|_| false);
     match hanging_deletion(machine, parent) {

@@ -5,6 +5,7 @@
 //! | This installation | It is reconciled. | It is torn down. |
 //! | None | It is recorded, and reconciled. | It is torn down. |
 //! | Another | It is recorded, and reconciled. | It is left alone. If its deletion hangs, it gets an Event. |
+//! | This one for the children, and another for the finalizer | It is recorded, and reconciled. | Its children go. The cleanup is the other's. |
 //!
 //! A selected parent that is being deleted runs its cleanup, whatever the record says.
 
@@ -12,6 +13,7 @@ use super::caches::Cached;
 use super::io::Request;
 use super::machine::Machine;
 use super::rules::Rules;
+use super::task::Task;
 use crate::escape::ShellWord;
 use crate::operator::installation::Installation;
 use crate::operator::view::metadata;
@@ -37,7 +39,16 @@ pub(super) fn is_left_to_other(machine: &Machine<'_>, parent: &dyn Cached) -> bo
 
 /// Like [`is_left_to_other`], for `live`, the parent on the server during a teardown.
 pub(super) fn is_taken_over(machine: &Machine<'_>, live: &Value) -> bool {
-    obeyed_installation(machine).is_some_and(|ours| ours.other(|name| metadata(live).annotation(name)).is_some())
+    let annotation = |name: &str| metadata(live).annotation(name);
+    let only_prunes = matches!(machine.run.task(), Task::TearDown);
+    obeyed_installation(machine)
+        .is_some_and(|ours| ours.other(annotation).is_some() && !(only_prunes && ours.owns_children(annotation)))
+}
+
+/// True if `parent` has moved to an installation with another field manager, which does not prune this one's children.
+pub(super) fn has_children_to_prune(machine: &Machine<'_>, parent: &dyn Cached) -> bool {
+    let owns_children = |ours: &Installation| ours.owns_children(|name| parent.annotation(name));
+    !machine.parent.is_terminating && obeyed_installation(machine).is_some_and(owns_children)
 }
 
 /// The installation, if the record decides about this run. A plan on another machine has another namespace, and would

@@ -40,6 +40,23 @@ fn install(site: &Site, lease: &'static str, class: &'static str, cleanups: &Cle
     }))
 }
 
+/// An installation whose Lease, field manager and children are named after its class.
+fn install_named(site: &Site, class: &'static str, cleanups: &Cleanups) -> RunningOperator<Factory> {
+    let cleanups = cleanups.clone();
+    site.run(&with_lease(site, class).controller(move |dbs: Controller<Db>| {
+        let cleanups = cleanups.clone();
+        let members = dbs.field_manager(class).manages_kind::<Service>().only(move |db| db.spec["class"] == class);
+        let reconciler = members.reconcile(move |db, cx| async move {
+            cx.apply_child(&db, service(&format!("{class}-{}", db.key().name()))).await?;
+            Ok(End::complete())
+        });
+        reconciler.finalizer(FINALIZER, move |db, _| {
+            cleanups.0.lock().unwrap().push(format!("{class}: {}", db.key().name()));
+            async { Ok(End::complete()) }
+        })
+    }))
+}
+
 /// The name and value of the annotation with the parent's installation.
 fn record(site: &Site, name: &str) -> (String, String) {
     let annotations = site.get("dbs", name)["metadata"]["annotations"].take();
@@ -101,16 +118,7 @@ fn two_installations_leave_each_others_parents_alone() {
 fn installations_with_different_names_and_one_finalizer_leave_each_other_alone() {
     let site = Site::simulated();
     let cleanups = Cleanups::default();
-    let [blue, green] = ["a", "b"].map(|class| {
-        let cleanups = cleanups.clone();
-        site.run(&with_lease(&site, class).controller(move |dbs: Controller<Db>| {
-            let cleanups = cleanups.clone();
-            declare_class(dbs.field_manager(class), class).finalizer(FINALIZER, move |db, _| {
-                cleanups.0.lock().unwrap().push(format!("{class}: {}", db.key().name()));
-                async { Ok(End::complete()) }
-            })
-        }))
-    });
+    let [blue, green] = ["a", "b"].map(|class| install_named(&site, class, &cleanups));
     site.create("a1", json!({"class": "a"}));
     site.await_ready("a1", "True Ready");
     settle(&site, &[&blue, &green]);
@@ -119,6 +127,26 @@ fn installations_with_different_names_and_one_finalizer_leave_each_other_alone()
     site.cluster.delete("dbs", &site.key("a1")).unwrap();
     until("the deletion", || site.get("dbs", "a1").is_null());
     assert_eq!(cleanups.all(), ["a: a1"]);
+}
+
+#[test]
+fn parent_that_moves_to_an_installation_with_another_name_loses_its_old_children() {
+    let site = Site::simulated();
+    let cleanups = Cleanups::default();
+    let [blue, green] = ["a", "b"].map(|class| install_named(&site, class, &cleanups));
+    site.create("db", json!({"class": "a"}));
+    site.await_ready("db", "True Ready");
+    blue.stop().unwrap();
+    site.edit("db", json!({"class": "b"}));
+    until("the takeover", || site.get("services", "b-db").is_object());
+
+    let blue = install_named(&site, "a", &cleanups);
+    until("the teardown", || site.get("services", "a-db").is_null());
+    settle(&site, &[&blue, &green]);
+    assert_eq!(cleanups.all(), [""; 0]);
+    assert_eq!(site.get("dbs", "db")["metadata"]["finalizers"], json!([FINALIZER]));
+    assert!(site.get("services", "b-db").is_object());
+    site.await_ready("db", "True Ready");
 }
 
 #[test]

@@ -1,5 +1,4 @@
 //! Joins Ingresses, Services, EndpointSlices and TLS Secrets into one routing table, on every replica. See `docs/joins.md`.
-//!
 //! Without arguments, it runs a demo on a simulated cluster. With `-- run`, it reads the cluster of your kubeconfig.
 
 #[path = "router/demo.rs"]
@@ -10,7 +9,7 @@ mod history;
 #[path = "router/kinds.rs"]
 mod kinds;
 
-use informer_tokio::{Index, Manager, ManagerError, prelude::*, queues::WorkQueue};
+use informer_tokio::{Index, Manager, ManagerError, prelude::*, queues::FlushError, queues::WorkQueue};
 use k8s_openapi::api::networking::v1::IngressServiceBackend;
 use kinds::{Certificate, Ports, Route, Slice};
 use std::collections::{BTreeMap, BTreeSet};
@@ -44,12 +43,10 @@ struct Queues {
 fn operator(queues: Queues, publish: impl Fn(Snapshot) + Clone + Send + Sync + 'static) -> Operator {
     Operator::new("router", env!("CARGO_PKG_VERSION")).without_leader_election().setup(move |manager| {
         let caches = Caches::watch(manager, &queues.hosts)?;
-        let queues = queues.clone();
-        let publish = publish.clone();
+        let (queues, publish) = (queues.clone(), publish.clone());
         let is_ready = Arc::new(OnceLock::new());
         let readiness = Arc::clone(&is_ready);
         manager.add_readiness_check("snapshot", move || readiness.get().copied().ok_or("there is none yet".into()));
-
         manager.add_task("router", RunWhen::AfterSync, move |cx| async move {
             let table = Mutex::new(Snapshot::new());
             let worker = queues.hosts.work_async(async |name| -> Result<(), Error> {
@@ -66,7 +63,9 @@ fn operator(queues: Queues, publish: impl Fn(Snapshot) + Clone + Send + Sync + '
                     // The first snapshot needs every host. In a later one, a host that fails keeps its last entry.
                     if let Err(error) = queues.hosts.flushed_async().await {
                         eprintln!("the table is incomplete: {error}");
-                        if is_ready.get().is_none() {
+                        if matches!(error, FlushError::Panicked(_)) {
+                            return Err(error.into());
+                        } else if is_ready.get().is_none() {
                             queues.publish.add_after((), Duration::from_secs(1));
                             continue;
                         }
@@ -75,8 +74,9 @@ fn operator(queues: Queues, publish: impl Fn(Snapshot) + Clone + Send + Sync + '
                     publish(snapshot);
                     is_ready.get_or_init(|| ());
                 }
+                Ok(())
             };
-            tokio::select! { () = cx.stopped() => Ok(()), _ = async { tokio::join!(worker, publisher) } => Ok(()) }
+            tokio::select! { () = cx.stopped() => Ok(()), _ = worker => Ok(()), ended = publisher => ended }
         });
         Ok(())
     })

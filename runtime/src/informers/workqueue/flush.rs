@@ -20,6 +20,7 @@ const LISTED_KEYS: usize = 5;
 #[non_exhaustive]
 pub enum FlushError<K> {
     /// Every key has had its attempt, and these have failed since they last succeeded. Their retries go on.
+    /// It takes precedence over `NamespaceNotReady`, so a namespace may be missing too.
     Failed(Vec<K>),
     /// Every key has succeeded, but a multi-namespace informer is not synced in one of its namespaces, or is forbidden
     /// there. The string names the resource and the first such namespace.

@@ -235,7 +235,8 @@ fn hung_reconciles_do_not_stop_other_parents() {
             Ok(End::complete())
         })
     }));
-    for number in 0..20 {
+    // One fewer than the default limit of reconciles.
+    for number in 0..15 {
         site.create(&format!("hung-{number}"), json!({"hangs": true}));
     }
     site.create("healthy", json!({}));

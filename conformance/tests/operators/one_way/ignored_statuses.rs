@@ -63,7 +63,7 @@ fn status_that_ready_reads_or_of_another_kind_cannot_be_ignored() {
     {
         let factory: Factory = site.cluster.factory().unwrap();
         let dbs = declare(Controller::new(factory.informer::<Db>()).field_manager("db")).ignores_status(resource);
-        let reconciler = dbs.reconcile(|_, _| async { Ok(End::complete()) });
+        let reconciler = dbs.reconcile(|_, _| async { Ok(End::complete()) }).owns_status();
         let panic = catch_unwind(AssertUnwindSafe(|| drop(reconciler.start()))).unwrap_err();
         assert!(panic.downcast_ref::<String>().unwrap().contains(cause));
     }

@@ -441,7 +441,8 @@ macro_rules! controller_methods {
                 /// # Renaming
                 ///
                 /// Rename the controller that has no children, or else the one without shared fields and Jobs that run once.
-                /// Shared fields stay with the old name, and a Job that is gone runs again.
+                /// Shared fields stay with the old name, and a Job that is gone runs again. Children in other namespaces cannot
+                /// be adopted: delete them by hand, and the renamed controller creates them again.
                 ///
                 /// For one release, apply the renamed controller's children with [`Child::adopt`](crate::Child::adopt), and keep
                 /// applying all of them. They keep their uids and data. Until a child is adopted, the controller with the old name

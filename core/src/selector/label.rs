@@ -303,11 +303,13 @@ impl Requirement {
     pub fn matches(&self, value: Option<&str>) -> bool {
         // Go's ParseInt and ours agree: an optional sign, decimal digits, 64 bits, nothing else.
         let number = || value.and_then(|value| value.parse::<i64>().ok());
+        let is_one_of =
+            |sorted: &[Box<str>]| value.is_some_and(|value| sorted.binary_search_by(|one| (**one).cmp(value)).is_ok());
         match &self.test {
             LabelTest::Equals(wanted) => value == Some(wanted),
             LabelTest::NotEquals(unwanted) => value != Some(unwanted),
-            LabelTest::In(wanted) => value.is_some_and(|value| wanted.iter().any(|one| **one == *value)),
-            LabelTest::NotIn(unwanted) => !value.is_some_and(|value| unwanted.iter().any(|one| **one == *value)),
+            LabelTest::In(wanted) => is_one_of(wanted),
+            LabelTest::NotIn(unwanted) => !is_one_of(unwanted),
             LabelTest::Exists => value.is_some(),
             LabelTest::Absent => value.is_none(),
             LabelTest::Greater(bound) => number().is_some_and(|number| number > *bound),

@@ -60,12 +60,22 @@ impl TrackingKeys {
 /// the stated one gets that label too, even after the parent has lost it.
 pub(super) fn add_stored_claim_labels(stated: &mut Value, live: &Value) {
     for (name, member) in stated.as_object_mut().into_iter().flatten() {
-        if name.starts_with("volumeClaimTemplate") {
+        if is_claim_template(name) {
             visit_pairs(member, &live[name], add_harmless_labels);
-        } else {
+        } else if has_claim_template(member) {
+            // Pairing the items of a list takes quadratic time, so other lists are skipped.
             visit_pairs(member, &live[name], add_stored_claim_labels);
         }
     }
+}
+
+fn is_claim_template(name: &str) -> bool {
+    name.starts_with("volumeClaimTemplate")
+}
+
+fn has_claim_template(value: &Value) -> bool {
+    items(value).iter().any(has_claim_template)
+        || members(value).any(|(name, member)| is_claim_template(name) || has_claim_template(member))
 }
 
 fn add_harmless_labels(template: &mut Value, live: &Value) {

@@ -9,9 +9,10 @@ use super::machine::Machine;
 use super::volumes::{Set, Volumes, latest_child, protecting_cache, watches_claims};
 use crate::object::{Key, Resource};
 use crate::operator::Readiness;
-use crate::operator::children::requires;
+use crate::operator::children::required_secrets;
 use crate::operator::view::metadata;
 use crate::operator::volumes::{GENERATED, Generated, NewSecret, SECRET_FIELDS};
+use alloc::collections::BTreeSet;
 use alloc::string::String;
 use alloc::vec::Vec;
 use serde_json::Value;
@@ -39,16 +40,17 @@ pub(super) fn annotate_generated_secret(
 
 /// The names of the generated Secrets that a StatefulSet may have used until this reconcile.
 fn used_secrets(machine: &Machine<'_>) -> Vec<String> {
-    let volumes = Volumes::of(machine);
+    let required = required_by_any(&Volumes::of(machine));
     let children = &machine.run.children;
     let has_changed_set =
         children.applied().iter().any(|child| child.was_changed && protecting_cache(machine, &child.id).is_some());
+    let wanted = BTreeSet::from_iter(children.wanted().map(|id| id.key.name()));
 
     let mut used = Vec::new();
     for name in machine.memory.created.secrets() {
-        let is_still_used = is_required(&volumes, name);
+        let is_still_used = required.contains(name);
         // A StatefulSet that this reconcile has changed does not show what it required, so any unwanted Secret counts.
-        let may_have_been_used = has_changed_set && children.wanted().all(|id| id.key.name() != name);
+        let may_have_been_used = has_changed_set && !wanted.contains(name);
         if is_still_used || may_have_been_used {
             used.push(name.into());
         }
@@ -58,12 +60,13 @@ fn used_secrets(machine: &Machine<'_>) -> Vec<String> {
 
 /// The most serious finding about a generated Secret. Each is compared with the oldest claim of its StatefulSet.
 pub(super) fn find_new_secret(machine: &Machine<'_>, volumes: &Volumes) -> Option<(NewSecret, Readiness)> {
+    let required = required_by_any(volumes);
     let mut findings = Vec::new();
     for set in &volumes.sets {
         let Some((oldest, claim)) = set.claims.iter().min_by_key(|(_, claim)| claim.created) else { continue };
         let secrets = generated_secrets(machine, set);
         for secret in &secrets {
-            if let Some(why) = NewSecret::judge(secret, claim, &secrets, |name| is_required(volumes, name)) {
+            if let Some(why) = NewSecret::judge(secret, claim, &secrets, |name| required.contains(name)) {
                 let finding = why.describe(&set.key, metadata(secret).name(), &oldest.key);
                 findings.push((why, finding));
             }
@@ -85,9 +88,10 @@ fn generated_secrets(machine: &Machine<'_>, set: &Set) -> Vec<Value> {
         let mut kinds = machine.caches.kinds().filter(|(_, cache)| *cache.resource() == SECRETS);
         kinds.find_map(|(kind, _)| latest_child(machine, &ChildRef { kind, key: key.clone() }, SECRET_FIELDS))
     };
-    machine.memory.created.secrets().filter(|name| requires(&set.object, &SECRETS, name)).filter_map(read).collect()
+    let required = BTreeSet::from_iter(required_secrets(&set.object));
+    machine.memory.created.secrets().filter(|name| required.contains(*name)).filter_map(read).collect()
 }
 
-fn is_required(volumes: &Volumes, secret: &str) -> bool {
-    volumes.sets.iter().any(|set| requires(&set.object, &SECRETS, secret))
+fn required_by_any(volumes: &Volumes) -> BTreeSet<String> {
+    volumes.sets.iter().flat_map(|set| required_secrets(&set.object)).collect()
 }

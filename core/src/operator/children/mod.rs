@@ -90,7 +90,9 @@ pub(crate) use parent::ConfirmedParent;
 pub use parent::Parent;
 pub use refusal::Refusal;
 pub(crate) use restore::restoration;
-pub(crate) use retention::{Retention, is_workload, may_name, mentioned_secrets, mentions, names, requires};
+pub(crate) use retention::{
+    Retention, is_workload, may_name, mentioned_secrets, mentions, names, required_secrets, requires,
+};
 pub(crate) use rival::Rival;
 pub(crate) use selector::pod_selector;
 pub(crate) use shared::{SharedFields, SharedStep};

@@ -68,9 +68,7 @@ pub(crate) fn is_workload(resource: &Resource) -> bool {
 
 /// True if the Pods of `workload` cannot start without the ConfigMap, Secret or ServiceAccount of this name.
 pub(crate) fn requires(workload: &Value, resource: &Resource, name: &str) -> bool {
-    refers(&workload["spec"], holders(resource), &mut |reference| {
-        reference["optional"] != true && is_named(reference, name)
-    })
+    refers(&workload["spec"], holders(resource), &mut |reference| is_required(reference) && is_named(reference, name))
 }
 
 /// Like [`requires`], and an optional reference counts too.
@@ -80,9 +78,20 @@ pub(crate) fn mentions(workload: &Value, resource: &Resource, name: &str) -> boo
 
 /// The names of the Secrets that `workload` [`mentions`].
 pub(crate) fn mentioned_secrets(workload: &Value) -> Vec<String> {
+    secret_names(workload, |_| true)
+}
+
+/// The names of the Secrets that `workload` [`requires`].
+pub(crate) fn required_secrets(workload: &Value) -> Vec<String> {
+    secret_names(workload, is_required)
+}
+
+fn secret_names(workload: &Value, counts: fn(&Value) -> bool) -> Vec<String> {
     let mut found = Vec::new();
     refers(&workload["spec"], SECRET_HOLDERS, &mut |reference| {
-        found.extend(possible_names(reference).into_iter().filter_map(Value::as_str).map(String::from));
+        if counts(reference) {
+            found.extend(possible_names(reference).into_iter().filter_map(Value::as_str).map(String::from));
+        }
         false
     });
     found
@@ -116,6 +125,10 @@ fn holders(resource: &Resource) -> &'static [&'static str] {
 
 fn possible_names(reference: &Value) -> [&Value; 3] {
     [reference, &reference["name"], &reference["secretName"]]
+}
+
+fn is_required(reference: &Value) -> bool {
+    reference["optional"] != true
 }
 
 fn is_named(reference: &Value, name: &str) -> bool {
@@ -159,6 +172,9 @@ mod tests {
             names.filter(|name| requires(&workload, &resource, name)).collect::<alloc::vec::Vec<_>>()
         };
         assert_eq!(required("secrets"), ["tls", "password", "registry", "csi", "azure", "ceph"]);
+        let mut secrets = required_secrets(&workload);
+        secrets.sort();
+        assert_eq!(secrets, ["azure", "ceph", "csi", "password", "registry", "tls"]);
         assert_eq!(required("configmaps"), ["settings"]);
         assert_eq!(required("serviceaccounts"), ["account"]);
     }

@@ -60,7 +60,7 @@ impl Reconcile {
     /// Judging a child can also schedule the parent's next run, so a failed child does not end the loops.
     fn combine_children(&self, caches: &dyn Caches, key: &Key, uid: &str, manager: &str) -> Result<Readiness, Failure> {
         let mut all = CombinedReadiness::default();
-        let mut add = |id: &ChildRef, readiness: Readiness| all.add(caches.resource(id), &id.key, &readiness);
+        let mut add = |id: &ChildRef, readiness: Readiness| all.add(key, caches.resource(id), &id.key, &readiness);
         for child in self.children.applied() {
             add(&child.id, caches.readiness(child)?);
         }

@@ -232,10 +232,12 @@ impl Default for CombinedReadiness {
 }
 
 impl CombinedReadiness {
-    /// Adds a child.
-    pub(crate) fn add(&mut self, resource: &Resource, key: &Key, child: &Readiness) {
+    /// Adds a child of `parent`. One outside the parent's namespace is named with its own.
+    pub(crate) fn add(&mut self, parent: &Key, resource: &Resource, key: &Key, child: &Readiness) {
         if child.level > self.0.level {
-            self.0 = child.about(&format!("{} {}", resource.kind, key.name()));
+            let is_elsewhere = !parent.namespace().is_empty() && key.namespace() != parent.namespace();
+            let name = if is_elsewhere { format!("{key}") } else { key.name().into() };
+            self.0 = child.about(&format!("{} {name}", resource.kind));
         }
     }
 

@@ -204,6 +204,14 @@ fn own_rule_is_not_asked_about_an_outdated_or_terminating_child() {
 }
 
 #[test]
+fn child_elsewhere_is_named_with_its_namespace() {
+    let secrets = Resource::namespaced("", "v1", "secrets", "Secret");
+    let mut all = CombinedReadiness::default();
+    all.add(&Key::new("home", "parent"), &secrets, &Key::new("other", "copy"), &Readiness::failed("A", "a"));
+    assert_eq!(all.finish().message(), "Secret other/copy: a");
+}
+
+#[test]
 fn first_failure_outranks_progress_in_the_condition() {
     let resource = Resource::namespaced("batch", "v1", "jobs", "Job");
     let mut all = CombinedReadiness::default();
@@ -214,7 +222,7 @@ fn first_failure_outranks_progress_in_the_condition() {
         Readiness::failed("C", "c"),
     ];
     for (index, child) in children.iter().enumerate() {
-        all.add(&resource, &Key::new("ns", &index.to_string()), child);
+        all.add(&Key::new("ns", "parent"), &resource, &Key::new("ns", &index.to_string()), child);
     }
     assert_eq!(Condition::from(all.finish()), Condition::new("Ready", false, "B", "Job 2: b"));
     assert_eq!(Readiness::failed("Long", "é".repeat(2_000)).message().chars().count(), 1_000);

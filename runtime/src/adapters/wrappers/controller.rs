@@ -81,12 +81,13 @@ macro_rules! controller_methods {
                 /// # When it is deleted
                 ///
                 /// It is pruned like any child, and Kubernetes deletes it with the parent's Namespace. The controller also
-                /// deletes it once the server responds that the parent is gone, even with `--cascade=orphan`. A parent that a
-                /// selector hides is not gone, and neither is one whose CRD is missing.
+                /// deletes it once the server responds that the parent is gone, even if the parent was deleted with
+                /// `--cascade=orphan`. A parent that a selector hides is not gone, and neither is one whose CRD is missing.
                 ///
                 /// - After a parent's deletion, its children stay until a replica runs that watches both namespaces.
                 /// - The controller deletes only an object that has the annotation, that owner, and its own entry in
                 ///   `managedFields`. So a child that was restored without them stays, unless a parent applies it again.
+                ///   So may one whose owner was removed by deleting the parent's Namespace with `--cascade=orphan`.
                 /// - A child whose annotation was removed, as by `kubectl replace`, is neither repaired nor deleted.
                 ///
                 /// # Panics

@@ -36,6 +36,7 @@ pub fn declare(apps: Controller<App>, release: Arc<Release>) -> Reconciler<App> 
         .supports_plan()
         .reconcile(move |app, cx| reconcile(app, cx, &release))
         .skip_timer_reconciles() // a reconciler that polls must then use `requeue_after`
+        .owns_status()
         .finalizer("example.com/cleanup", clean_up)
 }
 

@@ -44,7 +44,7 @@ fn example_operator_survives_a_crash_after_its_first_write() {
 fn heavy_example_operator_passes_exploration() {
     let explorer = Explorer::new(|factory: &Factory| {
         let apps = Controller::new(factory.informer()).field_manager("app-operator");
-        Ok(declare(apps, Arc::new(Release::new(None))).owns_status().start())
+        Ok(declare(apps, Arc::new(Release::new(None))).start())
     });
     assert_passes(explorer.manifest(include_str!("../../deploy/crd.yaml")));
 }

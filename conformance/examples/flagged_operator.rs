@@ -52,7 +52,7 @@ fn operator<F: Debug>(flags: F) -> Operator {
     let mut operator = Operator::new("flagged", "1").own_namespace();
     if std::env::var_os("WATCHING").is_some() {
         operator = operator.setup(|manager| {
-            manager.factory().informer::<ConfigMap>();
+            manager.informer::<ConfigMap>();
             manager.add_task("greeter", RunWhen::BeforeSync, |cx| {
                 tracing::info!("hello");
                 cx.stopped();

@@ -93,6 +93,10 @@ fn standby_reconciles_and_only_the_leader_writes(cluster: &Cluster) {
     first.permits.add_permits(1);
     first.expect("slow: wrote, leader true");
 
+    // An update that is still queued at a deletion also finds the object gone, so there can be two such runs.
+    let forgotten_runs = || second.log.lock().unwrap().iter().filter(|line| line.starts_with("forgotten")).count();
+    let before_failover = forgotten_runs();
+
     // Nothing changes `a`, and `slow` is still running from before the failover.
     leader.stop().unwrap();
     second.expect("a: wrote, leader true");
@@ -101,7 +105,7 @@ fn standby_reconciles_and_only_the_leader_writes(cluster: &Cluster) {
     second.expect("slow: refused, leader false");
     second.expect("slow: wrote, leader true");
 
-    assert_eq!(second.log.lock().unwrap().iter().filter(|line| line.starts_with("forgotten: gone")).count(), 1);
+    assert_eq!(forgotten_runs(), before_failover);
 
     let thief = json!({"spec": {"holderIdentity": "another", "leaseDurationSeconds": 3_600}});
     cluster.patch("leases", "writer", &thief).unwrap();

@@ -375,10 +375,10 @@ async fn run_slow_parents(duration: Duration, deadline: Duration) -> (bool, Opti
     (reports.try_recv().is_ok(), failed_at)
 }
 
-/// Without a deadline, a task hangs as a thread does. The last worker starts after 32 s.
+/// Without a deadline, no reconcile is overdue.
 #[tokio::test(start_paused = true)]
-async fn liveness_fails_if_all_workers_hang() {
-    assert_eq!(run_slow_parents(HOUR, Duration::ZERO).await, (false, Some(370)));
+async fn backlog_that_hangs_without_a_deadline_stops_no_new_parent_and_stays_live() {
+    assert_eq!(run_slow_parents(HOUR, Duration::ZERO).await, (true, None));
 }
 
 #[tokio::test(start_paused = true)]

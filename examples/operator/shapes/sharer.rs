@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 /// The label of a Namespace that names its tenant. Only administrators should be allowed to change it.
 const TENANT: &str = "example.com/tenant";
 
-/// Whoever may create one can read the Secrets of its namespace from any other of the tenant's.
+/// A user who may create one can copy the Secrets of its namespace to the other namespaces of the tenant.
 #[derive(Deserialize, Serialize)]
 struct Share {
     metadata: Metadata,

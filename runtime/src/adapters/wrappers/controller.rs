@@ -63,7 +63,7 @@ macro_rules! controller_methods {
                 /// Like [`manages_kind`](Self::manages_kind), and lets a namespaced parent have these children in other
                 /// namespaces, or cluster-scoped.
                 ///
-                /// Whoever may write a parent then acts in all of the [controller's namespaces](Self::related), so check each
+                /// A user who may write a parent then acts in all of the [controller's namespaces](Self::related), so check each
                 /// namespace that comes from a spec. [Children elsewhere](crate::manual::other_objects#children-elsewhere) has
                 /// an example.
                 ///

@@ -110,14 +110,12 @@ enum Http {
 
 #[derive(Clone, Copy, ValueEnum)]
 enum Strategy {
-    /// A streaming list, or a paged list if the server does not support that.
+    /// The fastest list for the server's version.
     Auto,
     /// Only streaming lists.
     Streaming,
     /// Only paged lists.
     Paged,
-    /// Like auto, but a streaming list accepts gzip, which Kubernetes sends from 1.37. For slow links.
-    Compressed,
 }
 
 /// The validated namespace and selectors.
@@ -178,7 +176,6 @@ impl Options {
             Strategy::Auto => ListStrategy::Auto,
             Strategy::Streaming => ListStrategy::Streaming,
             Strategy::Paged => ListStrategy::Paged,
-            Strategy::Compressed => ListStrategy::Compressed,
         });
         if let Some(namespace) = selection.namespace.filter(|_| target.resource.namespaced) {
             spec = spec.namespace(namespace);

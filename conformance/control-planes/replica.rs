@@ -1,9 +1,8 @@
 //! One replica on its defaults: `control_plane_replica RUNTIME USER-AGENT [RESOURCE]...`.
 //!
 //! It reconciles the ConfigMaps of the namespace `quiet` while it leads, and only caches the other resources. Each line of its
-//! output is JSON: a reconciled name, or the versions in all caches by name. `COMPRESSED=True` selects that list strategy.
+//! output is JSON: a reconciled name, or the versions in all caches by name.
 
-use informer_blocking::caching::ListStrategy;
 use informer_blocking::prelude::*;
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -50,9 +49,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
 }
 
 fn spec(resource: &str) -> Result<InformerSpec<DynamicObject>, Box<dyn std::error::Error>> {
-    let spec = InformerSpec::of(resource.parse()?).namespace("quiet");
-    let is_compressed = std::env::var("COMPRESSED").is_ok_and(|value| value == "True");
-    Ok(if is_compressed { spec.strategy(ListStrategy::Compressed) } else { spec })
+    Ok(InformerSpec::of(resource.parse()?).namespace("quiet"))
 }
 
 fn reconcile(name: &str) -> Outcome {

@@ -14,7 +14,6 @@ use crate::transport::{Handle, Limits, Watcher, Wire};
 use informer_core::reflector::End;
 use informer_core::wire::Request;
 use informer_runtime::__private::linger::{self, Pacer};
-use informer_runtime::__private::version_check;
 use informer_runtime::base::guard;
 use informer_runtime::base::sync::{Arc, deadline};
 use informer_runtime::client::transport::error::Fault;
@@ -32,13 +31,8 @@ pub(crate) type FlowControl = flow_control::FlowControl<Handle>;
 pub(crate) fn open(inner: &Arc<Inner>, key: RequestKey, request: Request, informer: &dyn Drive) -> Arc<FlowControl> {
     let source = informer.source();
     let link = Arc::new(FlowControl::new(inner.core.wait_group().enter(), informer.enter()));
-    let reader = Reader {
-        inner: Arc::clone(inner),
-        link: Arc::clone(&link),
-        key,
-        needs_version_check: informer.needs_version_check(request.id),
-        reported_connected: Cell::new(false),
-    };
+    let reader =
+        Reader { inner: Arc::clone(inner), link: Arc::clone(&link), key, reported_connected: Cell::new(false) };
     let thread = std::thread::Builder::new().name("informer-conn".into()).spawn(move || reader.run(&request, source));
     if let Err(error) = thread {
         let end = End::Broken(format!("cannot spawn a thread for the connection: {error}"));
@@ -64,8 +58,6 @@ struct Reader {
     inner: Arc<Inner>,
     link: Arc<FlowControl>,
     key: RequestKey,
-    /// The request accepts gzip if the server is known to send it.
-    needs_version_check: bool,
     reported_connected: Cell<bool>,
 }
 
@@ -98,12 +90,9 @@ impl Reader {
             }
             return Ok(());
         }
-        let mut outgoing = Outgoing::request(transport.config(), request)?;
+        let outgoing = Outgoing::request(transport.config(), request)?;
         let limits =
             Limits { connect: deadline(Instant::now(), request.connect_within), response: None, cancellation: None };
-        if self.needs_version_check {
-            version_check::require(&mut outgoing);
-        }
         let mut incoming = transport.exchange(&outgoing, limits, self)?;
         self.push(Event::Head(std::mem::take(&mut incoming.head)));
         let mut pacer = Pacer::new(transport.config());
@@ -201,7 +190,6 @@ mod tests {
             inner: Arc::clone(&factory.inner),
             link,
             key: RequestKey { informer: 0, id: RequestId(7) },
-            needs_version_check: false,
             reported_connected,
         };
         // `resume_unwind` prints nothing to stderr.

@@ -4,7 +4,6 @@ use crate::socket::{SmolNetwork, SmolSocket};
 use crate::time::EXECUTOR;
 use bytes::Bytes;
 use informer_core::wire::Head;
-use informer_runtime::__private::version_check::{VersionRequest, await_turn, read_version, with_encoding};
 use informer_runtime::adapters::executor::{Connections, Executor, Http1Connection, Lost, Pool, dial};
 use informer_runtime::base::sync::Arc;
 use informer_runtime::client::config::HttpVersion;
@@ -53,17 +52,12 @@ impl Connections for Connector {
             self.retire();
         }
         loop {
-            let (mut connection, mut opened) = match attempts.may_take_idle().then(|| self.take_idle()).flatten() {
+            let (mut connection, opened) = match attempts.may_take_idle().then(|| self.take_idle()).flatten() {
                 Some(idle) => (idle, false),
                 None => (Connection::new(dial::<SmolNetwork>(&self.route, outgoing, connect_timeout).await?.0), true),
             };
             connected().await;
-            if let Some(request) = await_turn(self, outgoing).await {
-                let Some(reused) = request_version(connection, request, outgoing).await else { continue };
-                connection = reused;
-                opened = false;
-            }
-            match connection.send(&with_encoding(&self.route, outgoing)).await {
+            match connection.send(outgoing).await {
                 Ok(head) => return Ok((head, connection)),
                 Err(Lost { fault, unread, dead, answered }) => {
                     if !attempts.retry(Unanswered { unread, dead, answered, opened }, None) {
@@ -87,16 +81,4 @@ impl Connections for Connector {
     fn retire(&self) {
         self.idle.clear();
     }
-}
-
-/// Returns the connection if `list` can follow on it.
-async fn request_version(
-    mut connection: Connection,
-    request: VersionRequest<'_>,
-    list: &Outgoing,
-) -> Option<Connection> {
-    let outgoing = request.outgoing(list).ok()?;
-    let response = async move { Some((connection.send(&outgoing).await.ok()?, connection)) };
-    let mut connection = read_version::<Connector>(request, response).await?;
-    connection.is_usable().then_some(connection)
 }

@@ -33,13 +33,6 @@ pub mod linger {
     pub use crate::client::transport::linger::*;
 }
 
-/// Whether a server compresses streaming lists.
-pub mod version_check {
-    #[cfg(feature = "async")]
-    pub use crate::adapters::executor::version_check::*;
-    pub use crate::client::transport::version_check::*;
-}
-
 use crate::base::error::Error;
 use crate::base::sync::WaitGroup;
 use crate::client::api::adapter::ClientSettings;

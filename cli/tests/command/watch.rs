@@ -123,18 +123,6 @@ fn missing_custom_resource_is_awaited_until_it_appears_or_the_command_stops() {
     }
 }
 
-#[test]
-fn list_compressed_accepts_gzip_for_a_streaming_list() {
-    for (strategy, encoding) in [("auto", "identity"), ("compressed", "gzip")] {
-        let (listener, address) = listen();
-        let _watch = Running::start(&["watch", "pods", "--server", &format!("http://{address}"), "--list", strategy]);
-        let lines = BufReader::new(listener.accept().unwrap().0).lines().map(Result::unwrap);
-        let head: Vec<_> = lines.take_while(|line| !line.is_empty()).collect();
-        assert!(head[0].contains("sendInitialEvents=true"), "{head:?}");
-        assert!(head.contains(&format!("accept-encoding: {encoding}")), "{head:?}");
-    }
-}
-
 #[cfg(unix)]
 #[test]
 fn summary_counts_the_objects_of_a_resource_without_versions() {

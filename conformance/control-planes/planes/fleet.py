@@ -61,11 +61,8 @@ class Fleet:
         server: Server,
         url: str | None = None,
         extra: Kind | None = None,
-        compressed: bool = False,
-        disable_compression: bool = False,
     ) -> None:
         self._site = site
-        self._environment = f"COMPRESSED={compressed}"
         self._api = server.api
         self._kinds = [CONFIG_MAP, extra] if extra else [CONFIG_MAP]
         self._resources = [".".join([extra.plural, *reversed(extra.version.split("/"))])] if extra else []
@@ -73,7 +70,7 @@ class Fleet:
         self.create("first")
         # A write to another kind leaves the watch cache of ConfigMaps behind the store, as in any cluster.
         self._api.send("POST", NAMESPACE.path(), {"metadata": {"name": "busy"}})
-        site.write("kubeconfig", json.dumps(kubeconfig(server, url or server.api.url, disable_compression)))
+        site.write("kubeconfig", json.dumps(kubeconfig(server, url or server.api.url)))
         self.client_go = Client(site, "client-go", programs.FOLLOWER, *self._resources)
         self.leaders = self._start("leader")
         self.standbys: list[Client] = []
@@ -123,7 +120,7 @@ class Fleet:
     def _start(self, role: str) -> list[Client]:
         names = {runtime: f"{runtime}-{role}" for runtime in RUNTIMES}
         return [
-            Client(self._site, name, self._environment, programs.REPLICA, runtime, name, *self._resources)
+            Client(self._site, name, programs.REPLICA, runtime, name, *self._resources)
             for runtime, name in names.items()
         ]
 
@@ -133,7 +130,7 @@ class Fleet:
         return all(client.cache() == listed for client in clients)
 
 
-def kubeconfig(server: Server, url: str, disable_compression: bool) -> Json:
+def kubeconfig(server: Server, url: str) -> Json:
     is_tls = url.startswith("https:")
     cluster = {"server": url, "certificate-authority": server.api.ca} if is_tls else {"server": url}
     return {
@@ -141,7 +138,7 @@ def kubeconfig(server: Server, url: str, disable_compression: bool) -> Json:
         "kind": "Config",
         "current-context": "test",
         "contexts": [{"name": "test", "context": {"cluster": "test", "user": "test", "namespace": "default"}}],
-        "clusters": [{"name": "test", "cluster": {**cluster, "disable-compression": disable_compression}}],
+        "clusters": [{"name": "test", "cluster": cluster}],
         "users": [{"name": "test", "user": {"token": server.token} if is_tls else {}}],
     }
 

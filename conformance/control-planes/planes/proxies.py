@@ -43,14 +43,14 @@ def nginx(site: Site, server: Server, listen: str = "", location: str = "", http
     return f"https://127.0.0.1:{port}/clusters/one"
 
 
-def nginx_with_gzip(site: Site, server: Server, buffering: str) -> str:
-    """Compresses each response as one gzip member. `buffering` applies only to those; the others are never buffered."""
+def nginx_with_gzip(site: Site, server: Server) -> str:
+    """Compresses each response as one gzip member. It buffers only those responses."""
     location = f"""
         proxy_buffering off;
         if ($http_accept_encoding = gzip) {{ rewrite ^/clusters/one/(.*) /clusters/one/gzip/$1 last; }}
         location /clusters/one/gzip/ {{
             proxy_pass {server.api.url}/; proxy_set_header Accept-Encoding identity;
-            gzip on; gzip_types *; proxy_buffering {buffering}; postpone_output 0;
+            gzip on; gzip_types *; proxy_buffering on; postpone_output 0;
         }}"""
     return nginx(site, server, "http2", location)
 

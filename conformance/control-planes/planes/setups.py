@@ -124,20 +124,11 @@ def nginx_buffering_own_gzip(site: Site) -> str:
     return finish(fleet, max_lists=1)
 
 
-def nginx_buffering_all_gzip(site: Site, disable_compression: bool) -> str:
+def nginx_buffering_all_gzip(site: Site) -> str:
     server = Server(site)
-    url = proxies.nginx_with_gzip(site, server, buffering="on")
-    fleet = Fleet(site, server, url, disable_compression=disable_compression)
+    fleet = Fleet(site, server, proxies.nginx_with_gzip(site, server))
     fleet.start_standbys()
-    accepts_gzip = not disable_compression and int(server.api.send("GET", "/version")["minor"].rstrip("+")) >= 37
-    return finish(fleet, max_lists=2, max_warnings=2) if accepts_gzip else finish(fleet, max_lists=1)
-
-
-def nginx_with_gzip(site: Site, buffering: str, max_lists: int, max_warnings: int) -> str:
-    server = Server(site)
-    fleet = Fleet(site, server, proxies.nginx_with_gzip(site, server, buffering), compressed=True)
-    fleet.start_standbys()
-    return finish(fleet, max_lists, max_warnings)
+    return finish(fleet, max_lists=1)
 
 
 def aggregated(site: Site, deviation: Deviation, max_lists: int) -> str:
@@ -178,11 +169,7 @@ SETUPS: dict[str, Setup] = {
     "nginx-buffering": partial(nginx_buffering, listen=""),
     "nginx-buffering-http2": partial(nginx_buffering, listen="http2"),
     "nginx-gzip-buffering-own": nginx_buffering_own_gzip,
-    "nginx-gzip-buffering": partial(nginx_buffering_all_gzip, disable_compression=False),
-    "nginx-gzip-buffering-disabled": partial(nginx_buffering_all_gzip, disable_compression=True),
-    # The informers of ConfigMaps and of the Lease each name the proxy once.
-    "nginx-gzip-buffering-compressed": partial(nginx_with_gzip, buffering="on", max_lists=2, max_warnings=2),
-    "nginx-gzip-compressed": partial(nginx_with_gzip, buffering="off", max_lists=1, max_warnings=0),
+    "nginx-gzip-buffering": nginx_buffering_all_gzip,
     "haproxy-rolling-upgrade": haproxy_rolling_upgrade,
     "kine-restored": kine_restored_behind_kubectl_proxy,
     "kine-late-progress": store_with_late_progress,

@@ -267,6 +267,7 @@ impl Reflector {
                 self.continue_at(now, now, next);
             }
             State::Idle
+            | State::Identifying(_)
             | State::Listing(_)
             | State::Streaming(_)
             | State::Probing(_)
@@ -311,7 +312,7 @@ impl Reflector {
         match self.config.strategy {
             ListStrategy::Streaming => self.begin_stream(now),
             // Whatever delays the watch would delay a streaming list too.
-            ListStrategy::Auto | ListStrategy::Compressed | ListStrategy::Paged => self.begin_pages(now),
+            ListStrategy::Auto | ListStrategy::Paged => self.begin_pages(now),
         }
     }
 

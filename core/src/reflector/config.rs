@@ -11,23 +11,17 @@ use alloc::string::String;
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 #[non_exhaustive]
 pub enum ListStrategy {
-    /// Tries a streaming list, and falls back to a paged list if the server rejects it or never completes it.
+    /// Chooses by the server's `/version`: one compressed response from Kubernetes 1.33, and pages before that and for
+    /// Events. If that response fails, as it may behind a proxy, later lists use pages.
     ///
-    /// On an adapter's client from a kubeconfig with an https server, it acts as `Compressed` if `/version` shows
-    /// Kubernetes 1.37 or later.
-    /// If `/version` gets no response within a second, the lists stay plain.
+    /// If the version is unknown or the role lacks `list`, it tries a streaming list, and falls back to pages if the
+    /// server rejects that or never completes it. An adapter requests the version only from an https server.
     #[default]
     Auto,
     /// Uses only streaming lists (client-go's `WatchList`).
     Streaming,
     /// Uses only paged lists.
     Paged,
-    /// Like `Auto`, but a streaming list accepts gzip, which Kubernetes sends from 1.37. Use it on a slow link where
-    /// `Auto` does not choose it.
-    ///
-    /// A second watch request follows a compressed list. Behind a proxy that buffers what it compresses, the first list
-    /// times out after 15 or 60 s. The retry of an interrupted list is therefore not compressed.
-    Compressed,
 }
 
 /// What a reflector reads and how.
@@ -47,7 +41,11 @@ pub struct ReflectorConfig {
     pub shard: Option<Shard>,
     /// How the state is read.
     pub strategy: ListStrategy,
-    /// Lets a first list in pages come from the server's cache, which may lag. By default it is a consistent read.
+    /// Lets `ListStrategy::Auto` request the server's version. Set by the adapters.
+    #[doc(hidden)]
+    pub requests_server_version: bool,
+    /// Lets a first list that is not a streaming one come from the server's cache, which may lag. By default it is a
+    /// consistent read.
     pub allow_stale_first_list: bool,
     /// Objects per page of a list; 0 disables paging.
     pub page_size: u32,
@@ -73,6 +71,7 @@ impl ReflectorConfig {
             field_selector: None,
             shard: None,
             strategy: ListStrategy::Auto,
+            requests_server_version: false,
             allow_stale_first_list: false,
             page_size: 500,
             min_watch_timeout: Duration::from_secs(300),

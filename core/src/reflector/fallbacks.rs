@@ -4,13 +4,16 @@
 //!
 //! | Preferred | Fallback | Until |
 //! |---|---|---|
-//! | a compressed streaming list | a plain one | the informer stops |
+//! | a list in one response | pages | the informer stops |
+//! | a list that the role forbids | a streaming list | the informer stops |
 //! | a streaming list | a paged list | the informer stops |
 //! | a relist in one response | pages | the informer stops |
 //! | the configured page size | smaller pages | a paged list is committed |
 //! | a watch | polling | a watch opens |
 
+use super::list_choice::ListChoice;
 use super::tuning::Tuning;
+use super::{ListStrategy, ReflectorConfig};
 use crate::object::Version;
 
 /// The smallest reduced page, so that a stalled connection does not make lists slow.
@@ -22,15 +25,15 @@ const REPORTED_REJECTIONS: u32 = 3;
 /// What earlier responses have shown about how to list and watch.
 #[derive(Default)]
 pub(super) struct Fallbacks {
+    /// `None` until the server's version has been requested.
+    choice: Option<ListChoice>,
     /// `ListStrategy::Auto` uses only paged lists from now on.
     is_streaming_disabled: bool,
-    /// A streaming list has timed out or was unreadable, so later ones do not accept gzip.
-    is_compression_disabled: bool,
     /// Consecutive streaming lists that ended or timed out before their end marker.
     interrupted_streams: u32,
     /// The last streaming list stalled before its first object or inside one.
     suspects_buffering: bool,
-    /// The first list had several pages.
+    /// The first list had several pages, or a list in one response has failed.
     pages_relists: bool,
     /// Replaces the configured page size after a response that was too large for the server's timeout.
     reduced_page_size: Option<u32>,
@@ -40,10 +43,39 @@ pub(super) struct Fallbacks {
     rejected_watches: u32,
 }
 
+/// The choice of a list.
+impl Fallbacks {
+    pub(super) fn new(config: &ReflectorConfig) -> Self {
+        let choice = match config.strategy {
+            ListStrategy::Auto if config.requests_server_version => None,
+            ListStrategy::Auto | ListStrategy::Streaming => Some(ListChoice::Stream),
+            ListStrategy::Paged => Some(ListChoice::Pages),
+        };
+        Fallbacks { choice, ..Fallbacks::default() }
+    }
+
+    pub(super) fn choice(&self) -> Option<ListChoice> {
+        self.choice
+    }
+
+    pub(super) fn choose(&mut self, choice: ListChoice) {
+        self.choice = Some(choice);
+    }
+
+    /// Records that a list has failed in a way that its size may have caused. If lists were whole, all later ones have
+    /// pages, so that a limit of the server or a proxy is met only once.
+    pub(super) fn list_may_be_too_large(&mut self) {
+        if self.choice == Some(ListChoice::Whole) {
+            self.choice = Some(ListChoice::Pages);
+            self.pages_relists = true;
+        }
+    }
+}
+
 /// Streaming lists.
 impl Fallbacks {
     pub(super) fn may_stream(&self) -> bool {
-        !self.is_streaming_disabled && !self.is_unversioned
+        self.choice == Some(ListChoice::Stream) && !self.is_streaming_disabled && !self.is_unversioned
     }
 
     pub(super) fn is_streaming_disabled(&self) -> bool {
@@ -52,16 +84,6 @@ impl Fallbacks {
 
     pub(super) fn disable_streaming(&mut self) {
         self.is_streaming_disabled = true;
-    }
-
-    /// True if a streaming list may accept gzip. The retry of one that has missed its end marker may not, because a
-    /// proxy that compresses may have held the marker back.
-    pub(super) fn may_compress(&self) -> bool {
-        !self.is_compression_disabled && self.interrupted_streams == 0
-    }
-
-    pub(super) fn disable_compression(&mut self) {
-        self.is_compression_disabled = true;
     }
 
     pub(super) fn interrupted_streams(&self) -> u32 {

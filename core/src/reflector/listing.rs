@@ -4,17 +4,19 @@
 //! first page ──token──► next page … ──last page──► finished ──committed──► Opening
 //!     │ 410 or version too large: retry immediately, once, for the newest state
 //!     │ 410 on a later page: retry immediately, once, without paging
-//!     └ anything else: Backoff, then list again
+//!     │ 403, with `ListStrategy::Auto`: a streaming list immediately, which needs only `watch`
+//!     └ anything else: Backoff, then list again; in pages, if the size may have been the cause
 //! ```
 
 use super::backoff::{Delay, Next};
 use super::cursor::Freshness;
 use super::exchange::Exchange;
 use super::failure::{Fault, reason};
+use super::list_choice::ListChoice;
 use super::progress::Meter;
 use super::stream::MAX_BYTES_PER_FEED;
 use super::tuning::Tuning;
-use super::{CompleteList, Effect, End, ItemSource, Phase, Reflector, State};
+use super::{CompleteList, Effect, End, ItemSource, ListStrategy, Phase, Reflector, State};
 use crate::object::{Resource, Version};
 use crate::time::{Deadline, Duration, Time};
 use crate::wire::page_chain::PageChain;
@@ -94,7 +96,9 @@ impl Listing {
 impl Reflector {
     /// Starts a streaming or paged list, as the strategy and earlier failures dictate.
     pub(super) fn begin_list(&mut self, now: Time) {
-        if self.streams() {
+        if self.fallbacks.choice().is_none() {
+            self.begin_identifying(now);
+        } else if self.streams() {
             self.begin_stream(now);
         } else {
             self.begin_pages(now);
@@ -117,9 +121,14 @@ impl Reflector {
         let limit = if matches!(freshness, Freshness::NotOlder(_)) && !self.fallbacks.pages_relists() {
             0
         } else {
-            self.config.page_size
+            self.page_size()
         };
         self.begin_pages_at(now, freshness, limit);
+    }
+
+    /// The `limit` of a list's requests; 0 for none.
+    fn page_size(&self) -> u32 {
+        if self.fallbacks.choice() == Some(ListChoice::Whole) { 0 } else { self.config.page_size }
     }
 
     /// Sends the first request of a list. A `limit` of 0 turns paging off.
@@ -216,6 +225,9 @@ impl Reflector {
         let tuning = &self.config.tuning;
         let delay = listing.exchange.as_ref().map_or(Delay::Step, |exchange| exchange.delay_after_loss(now, tuning));
         let was_slow = listing.exchange.as_ref().is_some_and(|exchange| now.since(exchange.sent_at) >= SLOW_PAGE);
+        if matches!(end, End::Broken(_)) && listing.exchange.as_ref().is_some_and(Exchange::is_connected) {
+            self.fallbacks.list_may_be_too_large();
+        }
         match end {
             End::Unsent { reason, message } => self.listing_failed(now, Fault::new(reason, message), Delay::Step),
             End::Refused(text) => {
@@ -230,6 +242,7 @@ impl Reflector {
             End::Closed => {
                 listing.exchange = None;
                 let Some(reader) = listing.reader.take() else {
+                    self.fallbacks.list_may_be_too_large();
                     let fault = Fault::new(reason::RESET, "the connection ended before the response headers");
                     self.listing_failed(now, fault, delay);
                     return;
@@ -274,7 +287,7 @@ impl Reflector {
         if is_older && !self.accept_older(now, &version, &listing.freshness, Phase::Listing) {
             // This happens at most once, because a list of the newest state is always accepted.
             self.discard();
-            self.begin_pages_at(now, Freshness::Latest, self.config.page_size);
+            self.begin_pages_at(now, Freshness::Latest, self.page_size());
             return;
         }
         self.catch_up.listed(listing.meter.bytes());
@@ -349,7 +362,7 @@ impl Reflector {
         let (phase, is_replaced) = match &self.state {
             State::Idle | State::Stopped => return,
             State::Listing(listing) => (Phase::Listing, listing.attempt != attempt),
-            State::Streaming(_) | State::Checking(_) => (Phase::Streaming, true),
+            State::Identifying(_) | State::Streaming(_) | State::Checking(_) => (Phase::Streaming, true),
             State::Backoff(state) => (Phase::Streaming, state.next == Next::List),
             // The streaming list has continued as a watch, possibly reopened from its version.
             State::Opening(_) | State::Watching(_) | State::Probing(_) => (Phase::Streaming, false),
@@ -373,6 +386,9 @@ impl Reflector {
             self.listing_rejected(now, &listing, &status, retry_after.map_or(Delay::Step, Delay::RetryAfter));
             return;
         }
+        if exchange.is_connected() {
+            self.fallbacks.list_may_be_too_large();
+        }
         let what = if exchange.is_open() { "the rest of a list" } else { "the response to a list" };
         self.listing_failed(now, Fault::timeout(what), exchange.delay_after_loss(now, &self.config.tuning));
     }
@@ -386,6 +402,7 @@ impl Reflector {
             self.listing_rejected(now, &listing, status, retry_after.map_or(Delay::Step, Delay::RetryAfter));
             return;
         }
+        self.fallbacks.list_may_be_too_large();
         self.listing_failed(now, Fault::wire(error), Delay::Step);
     }
 
@@ -396,8 +413,18 @@ impl Reflector {
             self.begin_check(now);
             return;
         }
+        if status.code == 403 && self.may_stream_instead() {
+            // The role may allow `watch`. If it does not, the streaming list reports that.
+            self.discard();
+            self.fallbacks.choose(ListChoice::Stream);
+            self.begin_list(now);
+            return;
+        }
         let fault = Fault::status(status);
         if !status.is_expired() && !status.is_too_large_version() {
+            if matches!(status.code, 408 | 413 | 500..) {
+                self.fallbacks.list_may_be_too_large();
+            }
             self.listing_failed(now, fault, delay);
             return;
         }
@@ -419,6 +446,10 @@ impl Reflector {
         } else {
             self.begin_pages(now);
         }
+    }
+
+    fn may_stream_instead(&self) -> bool {
+        self.config.strategy == ListStrategy::Auto && self.fallbacks.choice() != Some(ListChoice::Stream)
     }
 
     fn listing_failed(&mut self, now: Time, fault: Fault, delay: Delay) {

@@ -68,7 +68,8 @@ impl Reflector {
         self.requests.sent += 1;
         self.requests.last_sent_at = now;
         let id = RequestId(self.requests.sent);
-        let accept_encoding = self.accept_encoding(verb, &query);
+        // On a watch, gzip would cost a decoder's memory for its whole life, and a proxy that compresses may hold events back.
+        let accept_encoding = if verb == Verb::List { "gzip" } else { "identity" };
         let config = &self.config;
         self.effects.push_back(Effect::Send(Request {
             id,

@@ -28,10 +28,6 @@ impl StreamReader {
         StreamReader { body, frames }
     }
 
-    pub(super) fn body(&self) -> &Body {
-        &self.body
-    }
-
     /// True if the bytes so far end inside a frame.
     pub(super) fn is_inside_frame(&self) -> bool {
         self.frames.is_inside_frame()

@@ -1,7 +1,7 @@
 //! The state `Streaming`: a watch that first sends the whole state, followed by a bookmark as its end marker.
 //!
 //! ```text
-//! sent ──200──► initial events ──end marker──► Watching (on the same stream), or Opening after a compressed one
+//! sent ──200──► initial events ──end marker──► Watching (on the same stream)
 //!   │ connection refused, 429, Retry-After: Backoff, then retry
 //!   │ 410 or version too large: retry immediately, once, for the newest state
 //!   │ ended before the marker: Backoff, then retry; after three tries, paged lists permanently
@@ -13,7 +13,6 @@
 //! [`ListStrategy::Streaming`] never falls back to a paged list. It backs off and retries instead.
 
 use super::backoff::{Delay, Next};
-use super::compression::needs_plain_watch;
 use super::cursor::Freshness;
 use super::exchange::Exchange;
 use super::failure::{Fault, reason};
@@ -38,7 +37,6 @@ pub(super) struct Streaming {
     reader: Option<StreamReader>,
     /// A paged list may take over.
     may_fall_back: bool,
-    accepts_gzip: bool,
     initial_events: InitialEvents,
     meter: Meter,
 }
@@ -48,12 +46,6 @@ impl Streaming {
         let exchange = self.exchange.deadline(tuning, Some(tuning.list_silence))?;
         let stall = Deadline { at: self.exchange.last_object + tuning.streaming_stall, why: why::SILENCE };
         Deadline::sooner(Some(exchange), self.can_stall().then_some(stall))
-    }
-
-    /// Another request would not help against a proxy that compresses unasked.
-    fn needs_plain_watch(&self, now: Time) -> bool {
-        let age = now.since(self.exchange.sent_at);
-        self.accepts_gzip && self.reader.as_ref().is_some_and(|reader| needs_plain_watch(reader.body(), age))
     }
 
     fn can_stall(&self) -> bool {
@@ -76,7 +68,7 @@ impl Reflector {
     /// True if the next list is a streaming one.
     pub(super) fn streams(&self) -> bool {
         match self.config.strategy {
-            ListStrategy::Auto | ListStrategy::Compressed => self.fallbacks.may_stream() && !self.presence.is_absent(),
+            ListStrategy::Auto => self.fallbacks.may_stream() && !self.presence.is_absent(),
             ListStrategy::Streaming => true,
             ListStrategy::Paged => false,
         }
@@ -105,14 +97,13 @@ impl Reflector {
         // Use the header timeout of a list, because the server waits until its watch cache is fresh enough.
         let ends_at = now + Duration::from_secs(timeout);
         let exchange = Exchange::new(id, now, self.config.tuning.list_head).ending(ends_at);
-        let may_fall_back = matches!(self.config.strategy, ListStrategy::Auto | ListStrategy::Compressed);
+        let may_fall_back = self.config.strategy == ListStrategy::Auto;
         let streaming = Streaming {
             exchange,
             attempt,
             freshness,
             reader: None,
             may_fall_back,
-            accepts_gzip: self.compresses_streams(),
             initial_events: InitialEvents::default(),
             meter: Meter::new(now),
         };
@@ -159,13 +150,7 @@ impl Reflector {
                     self.emit_items(streaming.attempt, ItemSource::List, batch);
                 }
                 Piece::Control(Control::Bookmark { version, initial_events_end: true }) => {
-                    let needs_plain_watch = streaming.needs_plain_watch(now);
-                    let Some(watching) = self.end_marker_received(now, streaming, version) else { return };
-                    if needs_plain_watch {
-                        // It receives the events after the marker again.
-                        self.effects.push_back(Effect::Cancel(watching.exchange.id));
-                        self.begin_watch(now);
-                    } else {
+                    if let Some(watching) = self.end_marker_received(now, streaming, version) {
                         self.watching_pieces(now, watching, pieces);
                     }
                     return;
@@ -189,8 +174,6 @@ impl Reflector {
                     return;
                 }
                 Piece::Broken(error) => {
-                    // A proxy may also drop or keep `content-encoding` wrongly.
-                    self.fallbacks.disable_compression();
                     self.abort_streaming(now, &streaming, Fault::wire(&error));
                     return;
                 }
@@ -283,9 +266,6 @@ impl Reflector {
             self.fallbacks.suspect_buffering(streaming.looks_buffered());
             self.stalled(now);
         } else {
-            if streaming.exchange.is_connected() {
-                self.fallbacks.disable_compression();
-            }
             let open = streaming.exchange.is_open();
             let what = if open { "the end marker of a streaming list" } else { "the response to a streaming list" };
             self.end_marker_missing(

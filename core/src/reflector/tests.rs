@@ -4,10 +4,10 @@
 
 mod catch_up;
 mod clock;
-mod compression;
 mod flow;
 mod harness;
 mod health;
+mod list_choice;
 mod listing;
 mod model;
 mod opening;

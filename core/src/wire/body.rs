@@ -67,15 +67,6 @@ impl Body {
         }
     }
 
-    pub(crate) fn is_compressed(&self) -> bool {
-        matches!(self.0, Encoding::Gzip(..))
-    }
-
-    /// True for a gzip body without a complete member so far.
-    pub(crate) fn is_in_first_member(&self) -> bool {
-        matches!(&self.0, Encoding::Gzip(gunzip, _) if gunzip.is_first)
-    }
-
     /// True if `pull` may return more content without any input beyond `input`.
     pub(crate) fn may_have_more(&self, input: &[u8]) -> bool {
         match &self.0 {

@@ -76,7 +76,7 @@ impl core::error::Error for GzipError {}
 pub struct Gunzip {
     /// The decoder of the unfinished member. Each member needs a new one, because `Inflate::reset` turns gzip off.
     member: Option<Box<Inflate>>,
-    pub(super) is_first: bool,
+    is_first: bool,
     failure: Option<GzipError>,
     /// Allocated with the first data. When many informers start, most have only their response headers for a while, and
     /// a small list then frees its buffers before the next one needs them.

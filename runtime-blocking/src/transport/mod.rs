@@ -3,16 +3,14 @@
 mod http1;
 mod socket;
 mod stream;
-mod version_check;
 
 pub(crate) use http1::Wire;
 pub(crate) use socket::Handle;
 
 use informer_core::wire::Head;
 use informer_runtime::__private::Cancellation;
-use informer_runtime::__private::version_check::with_encoding;
 use informer_runtime::Error;
-use informer_runtime::base::sync::{Arc, deadline};
+use informer_runtime::base::sync::Arc;
 use informer_runtime::client::config::{Config, HttpVersion};
 use informer_runtime::client::transport::blocking_call::{Answered, BlockingCalls};
 use informer_runtime::client::transport::connect::dial_blocking;
@@ -26,7 +24,6 @@ use std::io;
 use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
 use std::time::{Duration, Instant};
 use stream::Stream;
-use version_check::{await_turn, request_version};
 
 /// A dial cannot be interrupted, so one that may have to be cancelled gives up after this long.
 const CANCELLABLE_DIAL_TIMEOUT: Duration = Duration::from_secs(10);
@@ -100,7 +97,7 @@ impl Transport {
     pub(crate) fn exchange(
         &self,
         outgoing: &Outgoing,
-        mut limits: Limits,
+        limits: Limits,
         watcher: &dyn Watcher,
     ) -> Result<Incoming, Fault> {
         if self.route.fetches_credentials() {
@@ -115,21 +112,12 @@ impl Transport {
         }
         loop {
             let idle = attempts.may_take_idle().then(|| self.take_idle()).flatten();
-            let mut opened = idle.is_none();
+            let opened = idle.is_none();
             let mut wire = idle.map_or_else(|| self.connect(outgoing, &limits, watcher), Ok)?;
             watcher.connected(&mut wire)?;
-            if let Some(request) = await_turn(&self.route, outgoing) {
-                let exchange = request_version(&mut wire, request, outgoing);
-                // If the list has to connect again, it gets its whole timeout for that.
-                limits.connect = deadline(Instant::now(), timeout);
-                if exchange.is_err() || !wire.is_usable() {
-                    continue;
-                }
-                opened = false;
-            }
             wire.set_deadline(limits.response.map(|limit| limit.deadline))?;
             wire.set_cancellation(limits.cancellation.clone());
-            match wire.send(&with_encoding(&self.route, outgoing)) {
+            match wire.send(outgoing) {
                 Ok(head) => {
                     self.route.responded(outgoing, head.status);
                     return Ok(Incoming { wire, head });

@@ -12,7 +12,7 @@
 //! A connection is established once the server's SETTINGS have arrived, because they contain its stream limit. A
 //! request reserves a slot within that limit or opens another connection, so it never waits in a hidden queue.
 //!
-//! **No stream starves.** An unread body takes at most one [`stream_window`] of the connection's flow-control window, which
+//! **No stream starves.** An unread body takes at most one [`STREAM_WINDOW`] of the connection's flow-control window, which
 //! is [`MAX_STREAMS`] times as large. Each stream therefore has its full window, whatever the others leave unread.
 //!
 //! **Pings detect dead connections.** After [`Pings::after`] of silence the task sends a ping, and it closes the
@@ -28,7 +28,7 @@ use h2::{Ping, PingPong, Reason, RecvStream};
 use http::Version;
 use informer_runtime::__private::{SendQueue, open_streams};
 use informer_runtime::base::sync::{Arc, Mutex, deadline};
-use informer_runtime::client::config::{Config, Pings};
+use informer_runtime::client::config::Pings;
 use informer_runtime::client::transport::request as outgoing;
 use informer_runtime::client::transport::stream_limit::{self as streams, Streams};
 use informer_runtime::client::transport::tls;
@@ -43,9 +43,6 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 
 /// The flow-control window of a stream. It bounds what a list queues in a slow link, ahead of a leader's Lease renewal.
 const STREAM_WINDOW: u32 = 1024 * 1024;
-
-/// The same with [`Config::with_large_http2_window`]. Go always has this size.
-const LARGE_STREAM_WINDOW: u32 = 4 * STREAM_WINDOW;
 
 /// Our limit of streams per connection. Servers allow about a hundred. A higher limit would only raise the bound on
 /// unread data, `MAX_STREAMS` × `STREAM_WINDOW`.
@@ -89,20 +86,15 @@ pub(crate) struct Body {
     reads: ReadSwitch,
 }
 
-/// The flow-control window of each stream.
-pub(super) fn stream_window(config: &Config) -> u32 {
-    if config.large_http2_window { LARGE_STREAM_WINDOW } else { STREAM_WINDOW }
-}
-
 /// Performs the HTTP/2 handshake and waits for the server's SETTINGS.
-pub(super) async fn open(socket: TokioSocket, config: Pings, window: u32) -> Result<Connection, Fault> {
+pub(super) async fn open(socket: TokioSocket, config: Pings) -> Result<Connection, Fault> {
     let TokioSocket { stream, reads } = socket;
     let broken = |error: h2::Error| with_source(&explain(&error), &error);
     let last_read = Arc::new(Mutex::new(Instant::now()));
     let mut builder = client::Builder::new();
     builder
-        .initial_window_size(window)
-        .initial_connection_window_size(window * MAX_STREAMS)
+        .initial_window_size(STREAM_WINDOW)
+        .initial_connection_window_size(STREAM_WINDOW * MAX_STREAMS)
         .max_frame_size(BUFFER)
         .max_header_list_size(BUFFER)
         .enable_push(false)
@@ -443,9 +435,7 @@ mod tests {
             send(&mut stream, 16 * STREAM_WINDOW as usize).await;
             let _ = stream.send_data(Bytes::new(), true);
         });
-        let Ok(connection) = open(TokioSocket::unpausable(ours), Pings::default(), STREAM_WINDOW).await else {
-            panic!("it opens")
-        };
+        let Ok(connection) = open(TokioSocket::unpausable(ours), Pings::default()).await else { panic!("it opens") };
         let mut unread = Vec::new();
         for number in 1..MAX_STREAMS {
             unread.push(fetch(&connection, &format!("/unread/{number}")).await);
@@ -462,9 +452,7 @@ mod tests {
                 server::Builder::new().max_concurrent_streams(2).handshake::<_, Bytes>(theirs).await.unwrap();
             while connection.accept().await.is_some() {}
         });
-        let Ok(connection) = open(TokioSocket::unpausable(ours), Pings::default(), STREAM_WINDOW).await else {
-            panic!("it opens")
-        };
+        let Ok(connection) = open(TokioSocket::unpausable(ours), Pings::default()).await else { panic!("it opens") };
         let slots = [connection.reserve(), connection.reserve(), connection.reserve()];
         assert_eq!(slots.each_ref().map(Option::is_some), [true, true, false]);
         drop(slots);
@@ -478,9 +466,7 @@ mod tests {
             send(&mut stream, 2 * STREAM_WINDOW as usize).await;
             let _ = stream.send_data(Bytes::new(), true);
         });
-        let Ok(connection) = open(TokioSocket::unpausable(ours), Pings::default(), STREAM_WINDOW).await else {
-            panic!("it opens")
-        };
+        let Ok(connection) = open(TokioSocket::unpausable(ours), Pings::default()).await else { panic!("it opens") };
         // More than the window of the connection.
         for number in 0..=MAX_STREAMS {
             let mut body = fetch(&connection, &format!("/dropped/{number}")).await;
@@ -491,19 +477,16 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn unread_body_takes_the_large_window_only_by_opt_in() {
-        for (config, mebibytes) in [(Config::offline(), 1), (Config::offline().with_large_http2_window(), 4)] {
-            let (ours, theirs) = duplex(PIPE);
-            serve(theirs, |mut stream| async move {
-                send(&mut stream, 2 * LARGE_STREAM_WINDOW as usize).await;
-            });
-            let opened = open(TokioSocket::unpausable(ours), config.pings, stream_window(&config)).await;
-            let Ok(connection) = opened else { panic!("it opens") };
-            let mut response = fetch(&connection, "/unread").await;
-            tokio::time::sleep(Duration::from_secs(1)).await;
-            let crate::transport::Body::Http2(body) = &mut response else { panic!("it is HTTP/2") };
-            assert_eq!(body.stream.flow_control().used_capacity(), mebibytes << 20);
-        }
+    async fn unread_body_takes_one_window() {
+        let (ours, theirs) = duplex(PIPE);
+        serve(theirs, |mut stream| async move {
+            send(&mut stream, 2 * STREAM_WINDOW as usize).await;
+        });
+        let Ok(connection) = open(TokioSocket::unpausable(ours), Pings::default()).await else { panic!("it opens") };
+        let mut response = fetch(&connection, "/unread").await;
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        let crate::transport::Body::Http2(body) = &mut response else { panic!("it is HTTP/2") };
+        assert_eq!(body.stream.flow_control().used_capacity(), 1 << 20);
     }
 
     /// Relays both directions for `silent_after`.
@@ -523,9 +506,7 @@ mod tests {
             drop(stream);
         });
         tokio::spawn(relay(proxy_in, proxy_out, Duration::from_secs(100)));
-        let Ok(connection) = open(TokioSocket::unpausable(ours), Pings::default(), STREAM_WINDOW).await else {
-            panic!("it opens")
-        };
+        let Ok(connection) = open(TokioSocket::unpausable(ours), Pings::default()).await else { panic!("it opens") };
         let start = Instant::now();
         let mut watch = fetch(&connection, "/watch").await;
         let reason = chunk(&mut watch).await.unwrap().unwrap_err();
@@ -558,9 +539,7 @@ mod tests {
             theirs.write_all(b"\0\0\0\0\x01\0\0\0\x01").await.unwrap();
             std::future::pending::<()>().await;
         });
-        let Ok(connection) = open(TokioSocket::unpausable(ours), Pings::default(), STREAM_WINDOW).await else {
-            panic!("it opens")
-        };
+        let Ok(connection) = open(TokioSocket::unpausable(ours), Pings::default()).await else { panic!("it opens") };
         let mut watch = fetch(&connection, "/watch").await;
         assert_eq!(body_len(&mut watch).await, 20);
     }
@@ -574,9 +553,7 @@ mod tests {
                 let _: h2::SendStream<Bytes> = respond.send_response(Response::new(()), true).unwrap();
             }
         });
-        let Ok(connection) = open(TokioSocket::unpausable(ours), Pings::default(), STREAM_WINDOW).await else {
-            panic!("it opens")
-        };
+        let Ok(connection) = open(TokioSocket::unpausable(ours), Pings::default()).await else { panic!("it opens") };
         let start = Instant::now();
         drop(fetch(&connection, "/list").await);
         assert!(connection.is_open());
@@ -592,7 +569,7 @@ mod tests {
             theirs.write_all(b"HTTP/1.1 400 Bad Request\r\ncontent-length: 0\r\n\r\n").await.unwrap();
             theirs
         });
-        let Err(fault) = open(TokioSocket::unpausable(ours), Pings::default(), STREAM_WINDOW).await else {
+        let Err(fault) = open(TokioSocket::unpausable(ours), Pings::default()).await else {
             panic!("the handshake should fail")
         };
         assert!(!fault.refused && fault.text.starts_with("HTTP/2: "), "{fault}");

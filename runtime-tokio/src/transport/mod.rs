@@ -2,10 +2,9 @@
 //!
 //! ```text
 //!                  ┌─ HTTP/1.1: an idle connection ─┐
-//! send ──► acquire ┼─ HTTP/2: a free stream slot ───┼─► version check ─► head ─► chunks ─► end: pooled or closed
-//!             ▲    └─ dial: TCP or Unix, then TLS ──┘         │            │
-//!             ├────── the check has spent the connection ◄────┘            │
-//!             └────── no response, and safe to resend ◄────────────────────┘
+//! send ──► acquire ┼─ HTTP/2: a free stream slot ───┼─► head ─► chunks ─► end: pooled or closed
+//!             ▲    └─ dial: TCP or Unix, then TLS ──┘     │
+//!             └────── no response, and safe to resend ◄───┘
 //! ```
 //!
 //! | | HTTP/1.1 ([`Http1Connection`]) | HTTP/2 ([`http2`]) |
@@ -16,9 +15,6 @@
 //!
 //! Watches get separate connections because some proxies reset a connection that carries long streams, which would also
 //! fail every list on it. Streams on one connection cannot starve each other; see [`http2`].
-//!
-//! The version check concerns only streaming lists that accept gzip if the server itself sends it. A client's first such list
-//! requests `/version`, and the others wait for that response.
 //!
 //! [`Attempts`] decides which connections a request may use, and whether it is sent again. Each tokio runtime has its
 //! own connections; see [`pools`].
@@ -33,7 +29,6 @@ use crate::time::EXECUTOR;
 use bytes::Bytes;
 use informer_core::wire::Head;
 use informer_runtime::__private::linger;
-use informer_runtime::__private::version_check::{VersionRequest, await_turn, read_version, with_encoding};
 use informer_runtime::adapters::executor::{Connections, Executor, Http1Connection, Lost, dial};
 use informer_runtime::base::sync::{Arc, Mutex};
 use informer_runtime::client::config::HttpVersion;
@@ -74,19 +69,6 @@ impl Checkout {
                 Ok(ResponseParts { head: connection.send(outgoing).await?, body: Body::Http1(connection) })
             }
             Checkout::Http2(slot) => slot.send(outgoing).await,
-        }
-    }
-
-    /// Returns the HTTP/1.1 connection if `list` can follow on it. An HTTP/2 connection is in its pool.
-    async fn request_version(self, request: VersionRequest<'_>, list: &Outgoing) -> Option<Checkout> {
-        let outgoing = request.outgoing(list).ok()?;
-        let response = async move {
-            let ResponseParts { head, body } = self.send(&outgoing).await.ok()?;
-            Some((head, body))
-        };
-        match read_version::<Connector>(request, response).await? {
-            Body::Http1(mut connection) => connection.is_usable().then_some(Checkout::Http1(connection)),
-            Body::Http2(_) => None,
         }
     }
 }
@@ -178,7 +160,7 @@ impl Connector {
     async fn open(&self, pool: &Http2Pool, outgoing: &Outgoing, within: Duration) -> Result<Checkout, Fault> {
         let (stream, version) = dial::<TokioNetwork>(&self.route, outgoing, within).await?;
         let checkout = if version == HttpVersion::Http2 {
-            let connection = http2::open(stream, self.config().pings, http2::stream_window(self.config())).await?;
+            let connection = http2::open(stream, self.config().pings).await?;
             let slot = connection.reserve().ok_or_else(|| Fault::refused("the server allows no HTTP/2 stream"))?;
             pool.add(connection);
             Checkout::Http2(slot)
@@ -216,20 +198,13 @@ impl Connections for Connector {
             self.retire_once(&mut attempts);
         }
         loop {
-            let (mut checkout, mut opened) = self.acquire(outgoing, within, &attempts).await?;
+            let (checkout, opened) = self.acquire(outgoing, within, &attempts).await?;
             connected().await;
-            // The first streaming list requests `/version` on its own connection, to learn whether it may accept gzip.
-            if let Some(request) = await_turn(self, outgoing).await {
-                // That uses up an HTTP/2 stream slot, and can break an HTTP/1.1 connection. The list then acquires another.
-                let Some(reused) = checkout.request_version(request, outgoing).await else { continue };
-                checkout = reused;
-                opened = false;
-            }
             let shared = match &checkout {
                 Checkout::Http1(_) => None,
                 Checkout::Http2(slot) => Some(slot.streams().clone()),
             };
-            match checkout.send(&with_encoding(&self.route, outgoing)).await {
+            match checkout.send(outgoing).await {
                 Ok(ResponseParts { head, body }) => return Ok((head, body)),
                 Err(Lost { fault, unread, dead, answered }) => {
                     if !attempts.retry(Unanswered { unread, dead, answered, opened }, shared) {

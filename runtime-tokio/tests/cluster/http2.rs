@@ -433,7 +433,7 @@ async fn watches_share_a_connection_again_after_each_suspend() {
 }
 
 #[tokio::test]
-async fn streaming_list_follows_the_request_for_the_version_on_its_connection() {
+async fn list_follows_the_request_for_the_version_on_its_connection() {
     let served = serve();
     let ca = authority("cluster");
     let setup = Setup { tls: Some(TlsAcceptor::from(ca.server(&["h2"], None))), ..Setup::default() };
@@ -442,7 +442,7 @@ async fn streaming_list_follows_the_request_for_the_version_on_its_connection() 
     factory.informer::<ConfigMap>();
     factory.start();
     factory.synced(LONG).await.unwrap();
-    assert_eq!([traffic.connections_of("/version"), traffic.connections_of("sendInitialEvents")], [[0], [0]]);
+    assert_eq!((traffic.connections_of("/version"), traffic.connections_of("configmaps")[0]), (vec![0], 0));
 }
 
 #[tokio::test]

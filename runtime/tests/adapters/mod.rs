@@ -17,7 +17,6 @@
 mod backlog;
 pub(crate) mod captured;
 mod client;
-mod compression;
 mod connect;
 pub(crate) mod controller;
 mod deletions;
@@ -27,6 +26,7 @@ pub(crate) mod fed;
 pub(crate) mod host;
 mod informer;
 mod joins;
+mod list_choice;
 mod lookups;
 mod mock_server;
 pub(crate) mod reconciles;

@@ -1,4 +1,4 @@
-//! Our side of `peers/run exporter`: the example `exporter` on either adapter. Usage: `ours-exporter threads|tokio|shared|pages|plain|distant`.
+//! Our side of `peers/run exporter`: the example `exporter` on either adapter. Usage: `ours-exporter threads|tokio|shared|pages|plain`.
 //!
 //! `pages` is `tokio` without a streaming list. `shared` also watches four empty namespaces on the same connection.
 //! `plain` accepts no gzip, as in a Pod. `distant` always accepts it, and has the large HTTP/2 window.
@@ -30,10 +30,7 @@ fn main() -> Result<(), Failure> {
         Some("shared") => on_tokio(config, InformerSpec::new(), 4),
         Some("pages") => on_tokio(config, InformerSpec::new().strategy(ListStrategy::Paged), 0),
         Some("plain") => on_tokio(config, InformerSpec::new().strategy(ListStrategy::Streaming), 0),
-        Some("distant") => {
-            on_tokio(config.with_large_http2_window(), InformerSpec::new().strategy(ListStrategy::Compressed), 0)
-        }
-        _ => Err("usage: ours-exporter threads|tokio|shared|pages|plain|distant".into()),
+        _ => Err("usage: ours-exporter threads|tokio|shared|pages|plain".into()),
     }
 }
 

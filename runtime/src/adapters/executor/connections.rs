@@ -66,7 +66,6 @@ impl<C: Connections> Transport for C {
             let refresh = request.refresh_credentials;
             let mut outgoing = prepare(self, refresh, move |config| Outgoing::request(config, &request)).await?;
             outgoing.suspect_chosen_at = sink.previous_connected_at;
-            outgoing.needs_version_check = sink.needs_version_check;
             let (head, body) = send_to_sink(self, &outgoing, timeout, sink).await?;
             sink.head(head).await;
             Ok::<_, Fault>((body, outgoing.watch))

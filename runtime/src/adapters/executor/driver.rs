@@ -147,8 +147,7 @@ impl<'a> DriverTask<'a> {
 
     /// Spawns the task that sends a request and passes its response to the inbox.
     fn send(&mut self, request: Request) {
-        let (in_flight, mut sink) = self.inbox.open(request.id);
-        sink.needs_version_check = self.informer.needs_version_check(request.id);
+        let (in_flight, sink) = self.inbox.open(request.id);
         self.requests.insert(request.id, in_flight);
         let work = request::run(Arc::clone(self.factory), self.informer.source(), Box::new(request), sink);
         let is_over = || false;

@@ -60,7 +60,6 @@ impl Inbox {
             channel: Arc::clone(&self.channel),
             control,
             previous_connected_at: self.previous_connected_at,
-            needs_version_check: false,
         };
         (in_flight, sink)
     }
@@ -164,8 +163,6 @@ impl Drop for InFlight {
 pub struct ResponseSink {
     /// [`Inbox::previous_connected_at`] at the start of this request.
     pub(super) previous_connected_at: Option<Instant>,
-    /// The request accepts gzip only if the server's version shows that it compresses. The driver sets this.
-    pub(super) needs_version_check: bool,
     id: RequestId,
     channel: Arc<Mutex<Channel>>,
     control: Arc<Mutex<Control>>,

@@ -24,7 +24,6 @@ mod shared;
 mod socket;
 mod task;
 mod time_slice;
-pub(crate) mod version_check;
 
 pub use connections::{Connections, call};
 #[cfg(feature = "operator")]

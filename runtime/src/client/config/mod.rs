@@ -148,7 +148,7 @@ use std::time::Duration;
 /// | HTTP/2 ping | After 30 s of silence, with 15 s to respond (`with_pings`). An unused connection is closed instead. |
 /// | HTTP/2 streams per connection | 100, or the server's limit if lower; more requests open another connection |
 /// | Wait for an HTTP/2 connection that another request is opening | 1 s; then one more is dialed, and the first to open is used |
-/// | Unread data per HTTP/2 stream | 1 MiB, or 4 (`with_large_http2_window`) |
+/// | Unread data per HTTP/2 stream | 1 MiB |
 /// | Idle HTTP/1.1 connections | 8, reused for up to 30 s |
 /// | Addresses tried per host | 8, in turn. Those of the other IP version start after 300 ms, beside the first. |
 /// | Response head; HTTP/1.1 request head | 64 KiB each |
@@ -174,8 +174,6 @@ pub struct Config {
     pub http_version: HttpVersion,
     /// The pings that detect a dead HTTP/2 connection.
     pub pings: Pings,
-    /// See [`with_large_http2_window`](Self::with_large_http2_window).
-    pub large_http2_window: bool,
     /// A description of where these settings came from. Error messages start with it.
     pub origin: String,
     /// The user to act as.
@@ -188,7 +186,6 @@ pub struct Config {
     pub(crate) authorized_by_route: bool,
     /// The kubeconfig's `disable-compression`.
     pub(crate) disable_compression: bool,
-    pub(crate) is_from_kubeconfig: bool,
     pub(crate) proxy: ProxySetting,
     /// True for [`Config::offline`].
     pub(crate) offline: bool,
@@ -220,7 +217,6 @@ impl Config {
             namespace: DEFAULT_NAMESPACE.to_owned(),
             http_version: HttpVersion::default(),
             pings: Pings::default(),
-            large_http2_window: false,
             origin,
             impersonation: None,
             plugin: None,
@@ -229,7 +225,6 @@ impl Config {
             terminal: Terminal::Shared,
             authorized_by_route: false,
             disable_compression: false,
-            is_from_kubeconfig: false,
             proxy: ProxySetting::FromEnvironment,
             offline: false,
             accepts_declarations: false,
@@ -271,10 +266,10 @@ impl Config {
         self.offline && !self.accepts_declarations
     }
 
-    /// True if `ListStrategy::Auto` accepts gzip from a server that is known to send it. That pays on a slow link, which a
-    /// Pod's service account or `kubectl proxy` does not have.
-    pub(crate) fn compresses_by_default(&self) -> bool {
-        self.is_from_kubeconfig && self.server.is_tls() && !self.disable_compression
+    /// True if `ListStrategy::Auto` chooses its list by the server's `/version`. Every real server has TLS. One without is a
+    /// simulator, a mock or a local proxy.
+    pub(crate) fn requests_server_version(&self) -> bool {
+        self.server.is_tls()
     }
 
     /// True for [`Config::offline`].
@@ -545,15 +540,6 @@ impl Config {
     #[must_use]
     pub fn with_pings(mut self, pings: Pings) -> Self {
         self.pings = pings;
-        self
-    }
-
-    /// Lets an HTTP/2 response arrive at 4 MiB for each round trip instead of 1, which speeds up lists on a fast and distant link.
-    ///
-    /// Each list may then hold 3 MiB more. If the link slows down, that data can delay a leader's renewals until it loses its Lease.
-    #[must_use]
-    pub fn with_large_http2_window(mut self) -> Self {
-        self.large_http2_window = true;
         self
     }
 

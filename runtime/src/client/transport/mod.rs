@@ -23,4 +23,3 @@ pub mod stream_limit;
 pub(crate) mod tcp_options;
 pub mod tls;
 pub mod tunnel;
-pub(crate) mod version_check;

@@ -57,8 +57,6 @@ pub struct Outgoing {
     pub fresh: bool,
     /// When the suspected connection was last chosen for a request of this informer.
     pub(crate) suspect_chosen_at: Option<std::time::Instant>,
-    /// The request accepts gzip if the server is known to send it.
-    pub(crate) needs_version_check: bool,
     pub(crate) gate: Option<Arc<SendGate>>,
     pub(crate) warnings: Warnings,
     /// The plugin credential that authorized this request.
@@ -142,7 +140,6 @@ impl Outgoing {
             repeatable: false,
             fresh: false,
             suspect_chosen_at: None,
-            needs_version_check: false,
             gate: None,
             warnings: Warnings::default(),
             credential: None,
@@ -242,7 +239,7 @@ mod tests {
     }
 
     #[test]
-    fn disable_compression_applies_to_streaming_lists() {
+    fn disable_compression_applies_to_an_informers_requests() {
         let list = Request { accept_encoding: "gzip", ..watch() };
         let mut config = Config::from_url("http://a").unwrap();
         assert_eq!(Outgoing::request(&config, &list).unwrap().head.headers()[ACCEPT_ENCODING], "gzip");

@@ -13,7 +13,6 @@ use super::request::{Outgoing, sensitive};
 use super::reuse::Attempts;
 use super::tls::{self, TlsSource};
 use super::tunnel::Tunnel;
-use super::version_check::VersionCheck;
 use crate::client::config::auth::{Credential, bearer};
 use crate::client::config::{Config, ConfigError, Endpoint, HttpVersion, Proxy};
 use http::header::{AUTHORIZATION, PROXY_AUTHORIZATION};
@@ -32,7 +31,6 @@ pub struct Route {
     server_tls: Option<Arc<TlsPeer>>,
     /// A plugin numbers its credentials. This is the highest number that came with a client certificate.
     newest_certificate: AtomicU64,
-    pub(super) version_check: VersionCheck,
 }
 
 /// The TLS settings and the expected name of a server or proxy.
@@ -75,14 +73,7 @@ impl Route {
             None => None,
         };
         let server_tls = TlsPeer::new(&config, offered, config.server.authority())?;
-        Ok(Route {
-            config,
-            proxy,
-            proxy_tls,
-            server_tls,
-            newest_certificate: AtomicU64::new(0),
-            version_check: VersionCheck::default(),
-        })
+        Ok(Route { config, proxy, proxy_tls, server_tls, newest_certificate: AtomicU64::new(0) })
     }
 
     /// The configuration to build requests from. They get plugin credentials later, when they are authorized.

@@ -35,8 +35,8 @@ pub(crate) struct FactoryShared {
     pub(crate) server: Arc<str>,
     /// Set by `FactoryOptions::member_cluster`.
     pub(crate) is_member: bool,
-    /// See `Config::compresses_by_default`.
-    pub(crate) compresses_by_default: bool,
+    /// See `Config::requests_server_version`.
+    pub(crate) requests_server_version: bool,
     pub(crate) seed: u64,
     pub(crate) fixed_seed: Option<u64>,
     pub(crate) clock: Clock,

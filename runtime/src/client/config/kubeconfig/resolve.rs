@@ -49,7 +49,7 @@ impl Cluster {
         };
         let tls = TlsSettings { ca, server_name, insecure, files, ..TlsSettings::default() };
         let disable_compression = self.disable_compression.unwrap_or(false);
-        let config = Config { tls, disable_compression, is_from_kubeconfig: true, ..Config::new(server, origin) };
+        let config = Config { tls, disable_compression, ..Config::new(server, origin) };
         match self.proxy_url.as_ref().filter(|url| !url.is_empty()) {
             Some(url) => config.with_proxy(url.expose()).map_err(|error| error.at("field proxy-url")),
             None => Ok(config),

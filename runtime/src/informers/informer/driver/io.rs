@@ -28,11 +28,6 @@ pub trait Drive: Send {
     fn is_streaming_list(&self) -> bool {
         false
     }
-    /// True if the request that `poll` has just returned should accept gzip from a server that is known to send it.
-    #[doc(hidden)]
-    fn needs_version_check(&self, _request: RequestId) -> bool {
-        false
-    }
     /// Has `waker` woken when this informer needs a `Tick`. Without one, tick it whenever its factory's `wake` signal
     /// is notified.
     #[doc(hidden)]

@@ -15,7 +15,7 @@ use kinds::{Certificate, Ports, Route, Slice};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, OnceLock};
 
-type Snapshot = BTreeMap<Arc<str>, Arc<Host>>;
+type Snapshot = rpds::RedBlackTreeMapSync<Arc<str>, Host>; // a persistent map: a clone copies nothing
 
 /// What a proxy needs to serve one host.
 #[derive(Debug, PartialEq)]
@@ -30,7 +30,7 @@ fn main() -> Result<std::process::ExitCode, Box<dyn std::error::Error>> {
     if std::env::args_os().len() == 1 {
         return runtime.block_on(demo::run());
     }
-    Ok(runtime.block_on(operator(Queues::default(), |snapshot| println!("{} hosts", snapshot.len())).main()))
+    Ok(runtime.block_on(operator(Queues::default(), |snapshot| println!("{} hosts", snapshot.size())).main()))
 }
 
 /// The hosts to compute again, and the one job of publishing the table. A test waits for both.
@@ -48,12 +48,12 @@ fn operator(queues: Queues, publish: impl Fn(Snapshot) + Clone + Send + Sync + '
         let readiness = Arc::clone(&is_ready);
         manager.add_readiness_check("snapshot", move || readiness.get().copied().ok_or("there is none yet".into()));
         manager.add_task("router", RunWhen::AfterSync, move |cx| async move {
-            let table = Mutex::new(Snapshot::new());
+            let table = Mutex::new(Snapshot::default());
             let worker = queues.hosts.work_async(async |name| -> Result<(), Error> {
                 match caches.host(&name)? {
-                    Some(host) => table.lock().expect("no holder panics").insert(name, Arc::new(host)),
-                    None => table.lock().expect("no holder panics").remove(&name),
-                };
+                    Some(host) => table.lock().expect("no holder panics").insert_mut(name, host),
+                    None => _ = table.lock().expect("no holder panics").remove_mut(&name),
+                }
                 queues.publish.add_debounced((), Duration::from_millis(10), Duration::from_millis(100));
                 Ok(())
             });

@@ -39,7 +39,7 @@ pub(crate) async fn run() -> Result<ExitCode, Box<dyn std::error::Error>> {
     let queues = Queues::default();
     let cluster = Cluster::simulated()?.with_queue(&queues.hosts).with_queue(&queues.publish);
     cluster.apply(OBJECTS)?;
-    let router = cluster.run(&operator(queues, |snapshot| println!("  {snapshot:?}")))?;
+    let router = cluster.run(&operator(queues, |snapshot| println!("  {:?}", Vec::from_iter(&snapshot))))?;
     println!("the first snapshot:");
     cluster.idle(router.factory()).await?;
 

@@ -44,7 +44,7 @@ impl Proxy {
     fn receive(&mut self, snapshot: Snapshot) {
         let now = UNIX_EPOCH.elapsed().expect("a time after 1970").as_secs_f64();
         if self.snapshot.is_none() {
-            println!("{} hosts", snapshot.len());
+            println!("{} hosts", snapshot.size());
         }
         while has_changed(&snapshot, self.next_change) {
             self.seen_at.push(now);
@@ -78,7 +78,7 @@ fn digest(snapshot: &Snapshot) -> String {
             }
         }
     }
-    format!("{} hosts, {certificates} certificates, {endpoints} endpoints, hash {sum:016x}", snapshot.len())
+    format!("{} hosts, {certificates} certificates, {endpoints} endpoints, hash {sum:016x}", snapshot.size())
 }
 
 fn fnv1a(bytes: &[u8]) -> u64 {

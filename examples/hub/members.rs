@@ -2,7 +2,6 @@
 
 use crate::copies::{self, Target};
 use informer_tokio::RunningController;
-use informer_tokio::caching::ListStrategy;
 use informer_tokio::prelude::*;
 use informer_tokio::queues::RateLimiter;
 use informer_tokio::triggers::{SourceHandle, itself};
@@ -127,9 +126,8 @@ impl Member {
         let client = Client::connect(config)?.timeout(REQUEST_TIMEOUT);
         let factory = Factory::with_options(client.clone(), FactoryOptions::default().member_cluster());
 
-        // Pages are compressed, so they sync faster over a long distance.
         let ours: LabelSelector = format!("{}={hub_id}", copies::OWNER_LABEL).parse()?;
-        let spec = InformerSpec::new().namespace(secret.namespace()).labels(&ours).strategy(ListStrategy::Paged);
+        let spec = InformerSpec::new().namespace(secret.namespace()).labels(&ours);
         let cache = factory.informer_with(spec);
 
         // Each member has a controller of its own, so one that hangs occupies only its own workers.

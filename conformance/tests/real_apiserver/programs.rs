@@ -199,8 +199,7 @@ fn watches(runtime: &str) {
     let status = ended(&mut child, PATIENCE);
     assert_eq!(status.and_then(|status| status.code()), Some(0), "{status:?}: {:?}", lines.lock().unwrap());
     eventually("the last line is the store", || if count("store") == 1 { Ok(()) } else { Err(String::new()) });
-    // A server without streaming lists rejects the first request.
-    assert_eq!(count("error"), usize::from(!cluster.has_feature("WatchList")), "{:?}", lines.lock().unwrap());
+    assert_eq!(count("error"), 0, "{:?}", lines.lock().unwrap());
     let last = lines.lock().unwrap().last().cloned().unwrap();
     let store: Value = serde_json::from_str(&last).unwrap();
     let on_server = list(&cluster.admin(), &CONFIG_MAPS, Some(&namespace));

@@ -30,14 +30,14 @@ const CROWDS: [Crowd; 2] =
 struct Variant {
     name: &'static str,
     is_ours: bool,
-    streams: bool,
+    is_default: bool,
 }
 
 const VARIANTS: [Variant; 4] = [
-    Variant { name: "ours, streaming", is_ours: true, streams: true },
-    Variant { name: "ours, pages", is_ours: true, streams: false },
-    Variant { name: "controller-runtime, streaming", is_ours: false, streams: true },
-    Variant { name: "controller-runtime, pages", is_ours: false, streams: false },
+    Variant { name: "ours, default", is_ours: true, is_default: true },
+    Variant { name: "ours, pages", is_ours: true, is_default: false },
+    Variant { name: "controller-runtime, default", is_ours: false, is_default: true },
+    Variant { name: "controller-runtime, pages", is_ours: false, is_default: false },
 ];
 
 /// The built programs.
@@ -90,13 +90,13 @@ impl Programs {
 
     fn peak(&self, variant: &Variant, cluster: &Cluster) -> Result<f64, String> {
         let peak: f64 = if variant.is_ours {
-            let strategy = if variant.streams { "streaming" } else { "pages" };
+            let strategy = if variant.is_default { "default" } else { "pages" };
             once_with(&self.ours, &[strategy.into()], &[(CLUSTER, cluster.dir.as_os_str())])?
         } else {
-            let streams = variant.streams.to_string();
+            let is_default = variant.is_default.to_string();
             let kubeconfig = cluster.kubeconfig();
             let variables =
-                [("KUBECONFIG", kubeconfig.as_os_str()), ("KUBE_FEATURE_WatchListClient", streams.as_ref())];
+                [("KUBECONFIG", kubeconfig.as_os_str()), ("KUBE_FEATURE_WatchListClient", is_default.as_ref())];
             once_with(&self.peer, &[], &variables)?
         };
         eprintln!("  {}: {peak:.1} MiB", variant.name);

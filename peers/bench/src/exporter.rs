@@ -18,7 +18,7 @@ use std::time::{Duration, Instant};
 const THREADS: &str = "ours, threads";
 const TOKIO: &str = "ours, tokio";
 const SHARED: &str = "ours, tokio, beside four informers";
-const PLAIN: &str = "ours, tokio, no gzip";
+const STREAMING: &str = "ours, tokio, streaming";
 const PAGES: &str = "ours, tokio, pages";
 const TUNED: &str = "client-go, tuned";
 const STRUCT: &str = "client-go, own struct";
@@ -97,7 +97,7 @@ pub fn build() -> Result<Programs, Unbuilt> {
         Variant::with_private_copy(THREADS, &ours, "threads")?,
         Variant::with_private_copy(TOKIO, &ours, "tokio")?,
         Variant::with_private_copy(SHARED, &ours, "shared")?,
-        Variant::with_private_copy(PLAIN, &ours, "plain")?,
+        Variant::with_private_copy(STREAMING, &ours, "streaming")?,
         Variant::with_private_copy(PAGES, &ours, "pages")?,
         Variant::with_private_copy(CLIENT_GO, &go, "defaults")?,
         Variant::with_private_copy(TUNED, &go, "tuned")?,

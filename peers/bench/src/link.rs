@@ -14,7 +14,6 @@ use std::time::{Duration, Instant};
 
 const OURS: &str = "ours, tokio";
 const THREADS: &str = "ours, threads";
-const DISTANT: &str = "ours, tokio, gzip and large window";
 const TUNED: &str = "client-go, tuned";
 
 const PODS: usize = 5_000;
@@ -50,7 +49,7 @@ const PEAK: usize = 4;
 
 /// The built programs.
 pub struct Programs {
-    variants: [Variant; 6],
+    variants: [Variant; 5],
     pods: PathBuf,
 }
 
@@ -60,14 +59,13 @@ pub struct Programs {
 ///
 /// If one cannot be built here.
 pub fn build() -> Result<Programs, Unbuilt> {
-    let [ours, kube] = build::watch_sides(["ours-exporter", "kube-runtime-exporter"])?;
+    let [ours] = build::watch_sides(["ours-exporter"])?;
     let variants = [
         Variant { name: OURS, file: ours.clone(), argument: "tokio" },
         Variant { name: THREADS, file: ours.clone(), argument: "threads" },
-        Variant { name: DISTANT, file: ours.clone(), argument: "distant" },
+        Variant { name: "ours, tokio, streaming", file: ours.clone(), argument: "streaming" },
         Variant { name: "ours, tokio, pages", file: ours, argument: "pages" },
         Variant { name: TUNED, file: build::go(TUNED, "client-go", "./cmd/exporter")?, argument: "tuned" },
-        Variant { name: "kube-runtime", file: kube, argument: "cache" },
     ];
     Ok(Programs { variants, pods: build::go("the Pod generator", "client-go", "./cmd/pods")? })
 }
@@ -117,6 +115,5 @@ impl Programs {
 fn bounds(limits_of_defaults: [f64; 3]) -> Vec<Bound> {
     let bound = |side, row: usize, limit| Bound::new(ROWS[row].name, (side, row), (TUNED, row), AtMost(limit));
     let defaults = limits_of_defaults.into_iter().enumerate().map(|(row, limit)| bound(OURS, row, limit));
-    let with_options = (0..=RECEIVED).map(|row| bound(DISTANT, row, 1.2));
-    defaults.chain(with_options).chain([bound(OURS, RECEIVED, 1.2), bound(THREADS, RECEIVED, 1.2)]).collect()
+    defaults.chain([bound(OURS, RECEIVED, 1.2), bound(THREADS, RECEIVED, 1.2)]).collect()
 }

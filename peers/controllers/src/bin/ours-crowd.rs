@@ -1,4 +1,4 @@
-//! `ours-crowd streaming|pages`: gives a Service a Secret, and prints its peak RSS in MiB. For `peers/run crowd`.
+//! `ours-crowd default|pages`: gives a Service a Secret, and prints its peak RSS in MiB. For `peers/run crowd`.
 
 use informer_controller_sides::{Result, connect};
 use informer_peers::meter::peak_mib_of;
@@ -25,9 +25,9 @@ impl_object!(Secret, Resource::namespaced("", "v1", "secrets", "Secret"));
 #[tokio::main]
 async fn main() -> Result {
     let strategy = match std::env::args().nth(1).as_deref() {
-        Some("streaming") => ListStrategy::Streaming,
+        Some("default") => ListStrategy::Auto,
         Some("pages") => ListStrategy::Paged,
-        _ => return Err("usage: ours-crowd streaming|pages".into()),
+        _ => return Err("usage: ours-crowd default|pages".into()),
     };
     let factory = move || FactoryOptions::default().with_defaults(InformerDefaults::new().strategy(strategy));
     let operator = Operator::new(&name(), "1")

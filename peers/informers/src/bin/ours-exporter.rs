@@ -1,4 +1,4 @@
-//! Our side of `peers/run exporter`: the example `exporter` on either adapter. Usage: `ours-exporter threads|tokio|shared|pages|plain`.
+//! Our side of `peers/run exporter`: the example `exporter` on either adapter. Usage: `ours-exporter threads|tokio|shared|pages|streaming`.
 //!
 //! `pages` is `tokio` without a streaming list. `shared` also watches four empty namespaces on the same connection.
 //! `plain` accepts no gzip, as in a Pod. `distant` always accepts it, and has the large HTTP/2 window.
@@ -29,8 +29,8 @@ fn main() -> Result<(), Failure> {
         Some("tokio") => on_tokio(config, InformerSpec::new(), 0),
         Some("shared") => on_tokio(config, InformerSpec::new(), 4),
         Some("pages") => on_tokio(config, InformerSpec::new().strategy(ListStrategy::Paged), 0),
-        Some("plain") => on_tokio(config, InformerSpec::new().strategy(ListStrategy::Streaming), 0),
-        _ => Err("usage: ours-exporter threads|tokio|shared|pages|plain".into()),
+        Some("streaming") => on_tokio(config, InformerSpec::new().strategy(ListStrategy::Streaming), 0),
+        _ => Err("usage: ours-exporter threads|tokio|shared|pages|streaming".into()),
     }
 }
 

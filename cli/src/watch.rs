@@ -110,7 +110,7 @@ enum Http {
 
 #[derive(Clone, Copy, ValueEnum)]
 enum Strategy {
-    /// The fastest list for the server's version.
+    /// A first page, and then the whole list from the server's cache if that is as new.
     Auto,
     /// Only streaming lists.
     Streaming,

@@ -80,8 +80,8 @@
 //! # }
 //! ```
 //!
-//! By default, a handler that falls behind has its pending events coalesced per key. It may miss intermediate states but
-//! receives the latest. See [`Overflow`](handlers::Overflow).
+//! By default, a handler that falls behind receives every notification, until its backlog passes a limit.
+//! See [`Overflow`](handlers::Overflow).
 //!
 //! # Tasks
 //!

@@ -3,7 +3,7 @@
 use crate::harness::{cluster, eventually};
 use crate::sync::{CONFIG_MAPS, map_template};
 use crate::watcher::{Collection, Watcher};
-use informer_core::reflector::{Tuning, reason};
+use informer_core::reflector::{Phase, Tuning, reason};
 use informer_core::rng::Rng;
 use informer_runtime::informers::informer::InformerSpec;
 use k8s_openapi::api::core::v1::ConfigMap;
@@ -223,6 +223,8 @@ fn slow_silently_dead_connection_is_detected_with_the_default_timeouts() {
     let mut churn = Churn { maps, alive: BTreeSet::new(), rng: Rng::new(1), changes: 0 };
     let proxy = Proxy::to(cluster.address());
     let watchers = Watcher::synced_pair(&cluster.config_through(&proxy), Some(&namespace), InformerSpec::new);
+    let is_watching = |watcher: &Watcher<_>| watcher.informer().phase() == Phase::Watching;
+    eventually("the watches are open", || watchers.iter().all(is_watching).then_some(()).ok_or_else(String::new));
     proxy.set(Network::StallAfter(0));
     let began = Instant::now();
     let requests: Vec<usize> = watchers.iter().map(Watcher::requests).collect();

@@ -111,8 +111,7 @@ fn follow<T: Send + Sync + 'static>(
             objects.explains(&watcher.name, &seen);
         }
         let codes: Vec<_> = watcher.failures().iter().map(|failure| failure.code).collect();
-        let expected: &[u16] = if cluster.has_feature("WatchList") { &[] } else { &[422] };
-        assert_eq!(codes, expected, "{} as {user}: {:?}", watcher.name, watcher.failures());
+        assert_eq!(codes, [0_u16; 0], "{} as {user}: {:?}", watcher.name, watcher.failures());
         // A handler that is added later receives the same state.
         watcher.add_handler();
         watcher.agrees_with(&cluster.admin());

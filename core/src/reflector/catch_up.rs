@@ -190,6 +190,13 @@ impl CatchUp {
 
     /// Records any list of the reflector. One that reads the newest state will confirm the requested rounds.
     pub(super) fn list_sent(&mut self, attempt: u64, freshness: &Freshness) {
+        if matches!(freshness, Freshness::CachedSince(_)) {
+            // It is only as new as the page that it replaces, so it serves that page's round and no later one.
+            if let Step::Listing { attempt: awaited } = &mut self.step {
+                *awaited = attempt;
+            }
+            return;
+        }
         self.in_progress = self.requested;
         self.step =
             if self.is_pending() && *freshness == Freshness::Latest { Step::Listing { attempt } } else { Step::Idle };
@@ -267,7 +274,6 @@ impl Reflector {
                 self.continue_at(now, now, next);
             }
             State::Idle
-            | State::Identifying(_)
             | State::Listing(_)
             | State::Streaming(_)
             | State::Probing(_)

@@ -11,11 +11,11 @@ use alloc::string::String;
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 #[non_exhaustive]
 pub enum ListStrategy {
-    /// Chooses by the server's `/version`: one compressed response from Kubernetes 1.33, and pages before that and for
-    /// Events. If that response fails, as it may behind a proxy, later lists use pages.
+    /// Requests a consistent first page. If there are more, it reads the whole list from the server's watch cache in
+    /// one compressed response, and accepts that if it is as new as the page. Otherwise it lists in pages.
     ///
-    /// If the version is unknown or the role lacks `list`, it tries a streaming list, and falls back to pages if the
-    /// server rejects that or never completes it. An adapter requests the version only from an https server.
+    /// If the server has no TLS, if the role lacks `list`, and in the core without an adapter, it tries a streaming
+    /// list instead. It falls back to pages if the server rejects that or never completes it.
     #[default]
     Auto,
     /// Uses only streaming lists (client-go's `WatchList`).
@@ -41,9 +41,9 @@ pub struct ReflectorConfig {
     pub shard: Option<Shard>,
     /// How the state is read.
     pub strategy: ListStrategy,
-    /// Lets `ListStrategy::Auto` request the server's version. Set by the adapters.
+    /// Makes `ListStrategy::Auto` begin with a list and not with a streaming list. Set by the adapters.
     #[doc(hidden)]
-    pub requests_server_version: bool,
+    pub lists_first: bool,
     /// Lets a first list that is not a streaming one come from the server's cache, which may lag. By default it is a
     /// consistent read.
     pub allow_stale_first_list: bool,
@@ -71,7 +71,7 @@ impl ReflectorConfig {
             field_selector: None,
             shard: None,
             strategy: ListStrategy::Auto,
-            requests_server_version: false,
+            lists_first: false,
             allow_stale_first_list: false,
             page_size: 500,
             min_watch_timeout: Duration::from_secs(300),

@@ -7,6 +7,7 @@
 use super::ReflectorConfig;
 use crate::object::Version;
 use alloc::string::{String, ToString};
+use core::cmp::Ordering;
 
 /// The reflector's position in the server's history.
 pub(super) struct Cursor {
@@ -141,6 +142,8 @@ impl Cursor {
 pub(super) enum Freshness {
     /// Any state that the server has cached. Used for a first list that may be stale.
     Any,
+    /// Whatever the server has cached, which is accepted only if it is at least as new as this version.
+    CachedSince(Version),
     /// At least as new as this version.
     NotOlder(Version),
     /// The newest state: a consistent read.
@@ -148,10 +151,15 @@ pub(super) enum Freshness {
 }
 
 impl Freshness {
+    /// True if a list at `version` fails the condition that only the client checks.
+    pub(super) fn rejects(&self, version: &Version) -> bool {
+        matches!(self, Freshness::CachedSince(since) if !version.compare(since).is_some_and(Ordering::is_ge))
+    }
+
     /// Returns the query parameter for a paged list.
     pub(super) fn query(&self) -> Option<(&'static str, String)> {
         match self {
-            Freshness::Any => Some(("resourceVersion", "0".into())),
+            Freshness::Any | Freshness::CachedSince(_) => Some(("resourceVersion", "0".into())),
             Freshness::NotOlder(version) => Some(("resourceVersion", version.to_string())),
             Freshness::Latest => None,
         }

@@ -23,6 +23,8 @@ pub(super) struct Exchange {
     /// When the response headers arrived.
     pub(super) opened_at: Time,
     last_byte: Time,
+    /// The gap before the last chunk of the body.
+    pub(super) last_silence: Duration,
     /// The longest gap between two chunks of the body.
     pub(super) longest_silence: Duration,
     /// When a streaming list last delivered an initial object; at first, when the headers arrived.
@@ -57,6 +59,7 @@ impl Exchange {
             sent_at: now,
             opened_at: now,
             last_byte: now,
+            last_silence: Duration::ZERO,
             longest_silence: Duration::ZERO,
             last_object: now,
             stage: ResponseStage::Connecting,
@@ -101,7 +104,8 @@ impl Exchange {
     /// Records that a chunk arrived, and buffers it if the response is an error. Returns true if the caller must parse
     /// it.
     pub(super) fn body(&mut self, now: Time, bytes: &[u8]) -> bool {
-        self.longest_silence = self.longest_silence.max(self.silence(now));
+        self.last_silence = self.silence(now);
+        self.longest_silence = self.longest_silence.max(self.last_silence);
         self.last_byte = now;
         match &mut self.stage {
             ResponseStage::Open => true,

@@ -4,14 +4,13 @@
 //!
 //! | Preferred | Fallback | Until |
 //! |---|---|---|
-//! | a list in one response | pages | the informer stops |
-//! | a list that the role forbids | a streaming list | the informer stops |
+//! | a list, with `ListStrategy::Auto` | a streaming list, if the role forbids `list` | the informer stops |
+//! | a first list from the watch cache | pages | the informer stops |
 //! | a streaming list | a paged list | the informer stops |
 //! | a relist in one response | pages | the informer stops |
 //! | the configured page size | smaller pages | a paged list is committed |
 //! | a watch | polling | a watch opens |
 
-use super::list_choice::ListChoice;
 use super::tuning::Tuning;
 use super::{ListStrategy, ReflectorConfig};
 use crate::object::Version;
@@ -25,15 +24,16 @@ const REPORTED_REJECTIONS: u32 = 3;
 /// What earlier responses have shown about how to list and watch.
 #[derive(Default)]
 pub(super) struct Fallbacks {
-    /// `None` until the server's version has been requested.
-    choice: Option<ListChoice>,
+    /// `ListStrategy::Auto` prefers a list to a streaming list.
+    lists_first: bool,
+    has_tried_cached_list: bool,
     /// `ListStrategy::Auto` uses only paged lists from now on.
     is_streaming_disabled: bool,
     /// Consecutive streaming lists that ended or timed out before their end marker.
     interrupted_streams: u32,
     /// The last streaming list stalled before its first object or inside one.
     suspects_buffering: bool,
-    /// The first list had several pages, or a list in one response has failed.
+    /// The first list had several pages, or a relist in one response was cut off.
     pages_relists: bool,
     /// Replaces the configured page size after a response that was too large for the server's timeout.
     reduced_page_size: Option<u32>,
@@ -43,39 +43,32 @@ pub(super) struct Fallbacks {
     rejected_watches: u32,
 }
 
-/// The choice of a list.
+/// The lists of `ListStrategy::Auto`.
 impl Fallbacks {
     pub(super) fn new(config: &ReflectorConfig) -> Self {
-        let choice = match config.strategy {
-            ListStrategy::Auto if config.requests_server_version => None,
-            ListStrategy::Auto | ListStrategy::Streaming => Some(ListChoice::Stream),
-            ListStrategy::Paged => Some(ListChoice::Pages),
-        };
-        Fallbacks { choice, ..Fallbacks::default() }
+        Fallbacks { lists_first: config.lists_first && config.strategy == ListStrategy::Auto, ..Fallbacks::default() }
     }
 
-    pub(super) fn choice(&self) -> Option<ListChoice> {
-        self.choice
+    /// Returns true at most once, so that a lagging cache or a limit on the response is met only once.
+    pub(super) fn take_cached_list_attempt(&mut self) -> bool {
+        self.lists_first && !core::mem::replace(&mut self.has_tried_cached_list, true)
     }
 
-    pub(super) fn choose(&mut self, choice: ListChoice) {
-        self.choice = Some(choice);
+    /// Records that a list without a limit has failed in a way that its size may have caused.
+    pub(super) fn unpaged_list_cut_off(&mut self) {
+        self.pages_relists |= self.lists_first;
     }
 
-    /// Records that a list has failed in a way that its size may have caused. If lists were whole, all later ones have
-    /// pages, so that a limit of the server or a proxy is met only once.
-    pub(super) fn list_may_be_too_large(&mut self) {
-        if self.choice == Some(ListChoice::Whole) {
-            self.choice = Some(ListChoice::Pages);
-            self.pages_relists = true;
-        }
+    /// Records that the role forbids `list`. Returns true if a streaming list, which needs only `watch`, is still untried.
+    pub(super) fn list_forbidden(&mut self) -> bool {
+        core::mem::take(&mut self.lists_first)
     }
 }
 
 /// Streaming lists.
 impl Fallbacks {
     pub(super) fn may_stream(&self) -> bool {
-        self.choice == Some(ListChoice::Stream) && !self.is_streaming_disabled && !self.is_unversioned
+        !self.lists_first && !self.is_streaming_disabled && !self.is_unversioned
     }
 
     pub(super) fn is_streaming_disabled(&self) -> bool {

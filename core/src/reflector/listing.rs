@@ -5,18 +5,17 @@
 //!     │ 410 or version too large: retry immediately, once, for the newest state
 //!     │ 410 on a later page: retry immediately, once, without paging
 //!     │ 403, with `ListStrategy::Auto`: a streaming list immediately, which needs only `watch`
-//!     └ anything else: Backoff, then list again; in pages, if the size may have been the cause
+//!     └ anything else: Backoff, then list again
 //! ```
 
 use super::backoff::{Delay, Next};
 use super::cursor::Freshness;
 use super::exchange::Exchange;
 use super::failure::{Fault, reason};
-use super::list_choice::ListChoice;
 use super::progress::Meter;
 use super::stream::MAX_BYTES_PER_FEED;
 use super::tuning::Tuning;
-use super::{CompleteList, Effect, End, ItemSource, ListStrategy, Phase, Reflector, State};
+use super::{CompleteList, Effect, End, ItemSource, Phase, Reflector, State};
 use crate::object::{Resource, Version};
 use crate::time::{Deadline, Duration, Time};
 use crate::wire::page_chain::PageChain;
@@ -96,9 +95,7 @@ impl Listing {
 impl Reflector {
     /// Starts a streaming or paged list, as the strategy and earlier failures dictate.
     pub(super) fn begin_list(&mut self, now: Time) {
-        if self.fallbacks.choice().is_none() {
-            self.begin_identifying(now);
-        } else if self.streams() {
+        if self.streams() {
             self.begin_stream(now);
         } else {
             self.begin_pages(now);
@@ -121,18 +118,13 @@ impl Reflector {
         let limit = if matches!(freshness, Freshness::NotOlder(_)) && !self.fallbacks.pages_relists() {
             0
         } else {
-            self.page_size()
+            self.config.page_size
         };
         self.begin_pages_at(now, freshness, limit);
     }
 
-    /// The `limit` of a list's requests; 0 for none.
-    fn page_size(&self) -> u32 {
-        if self.fallbacks.choice() == Some(ListChoice::Whole) { 0 } else { self.config.page_size }
-    }
-
     /// Sends the first request of a list. A `limit` of 0 turns paging off.
-    fn begin_pages_at(&mut self, now: Time, freshness: Freshness, limit: u32) {
+    pub(super) fn begin_pages_at(&mut self, now: Time, freshness: Freshness, limit: u32) {
         let attempt = self.next_attempt();
         self.catch_up.list_sent(attempt, &freshness);
         let mut query = Vec::new();
@@ -225,8 +217,8 @@ impl Reflector {
         let tuning = &self.config.tuning;
         let delay = listing.exchange.as_ref().map_or(Delay::Step, |exchange| exchange.delay_after_loss(now, tuning));
         let was_slow = listing.exchange.as_ref().is_some_and(|exchange| now.since(exchange.sent_at) >= SLOW_PAGE);
-        if matches!(end, End::Broken(_)) && listing.exchange.as_ref().is_some_and(Exchange::is_connected) {
-            self.fallbacks.list_may_be_too_large();
+        if matches!(end, End::Broken(_)) && listing.reader.is_some() {
+            self.list_cut_off(&listing);
         }
         match end {
             End::Unsent { reason, message } => self.listing_failed(now, Fault::new(reason, message), Delay::Step),
@@ -242,7 +234,6 @@ impl Reflector {
             End::Closed => {
                 listing.exchange = None;
                 let Some(reader) = listing.reader.take() else {
-                    self.fallbacks.list_may_be_too_large();
                     let fault = Fault::new(reason::RESET, "the connection ended before the response headers");
                     self.listing_failed(now, fault, delay);
                     return;
@@ -269,7 +260,16 @@ impl Reflector {
             return;
         }
         let version = listing.version.get_or_insert(end.version).clone();
+        if listing.freshness.rejects(&version) {
+            // The watch cache lags. That is normal before Kubernetes 1.31, so it is not reported.
+            self.discard();
+            self.begin_pages(now);
+            return;
+        }
         if !end.continue_token.is_empty() {
+            if self.try_cached_list(now, &listing.freshness, &version) {
+                return;
+            }
             if let Err(text) = listing.tokens.follow(&end.continue_token, self.config.tuning.pages) {
                 self.listing_failed(now, Fault::new(reason::UNDECODABLE, text), Delay::Step);
                 return;
@@ -287,7 +287,7 @@ impl Reflector {
         if is_older && !self.accept_older(now, &version, &listing.freshness, Phase::Listing) {
             // This happens at most once, because a list of the newest state is always accepted.
             self.discard();
-            self.begin_pages_at(now, Freshness::Latest, self.page_size());
+            self.begin_pages_at(now, Freshness::Latest, self.config.page_size);
             return;
         }
         self.catch_up.listed(listing.meter.bytes());
@@ -362,7 +362,7 @@ impl Reflector {
         let (phase, is_replaced) = match &self.state {
             State::Idle | State::Stopped => return,
             State::Listing(listing) => (Phase::Listing, listing.attempt != attempt),
-            State::Identifying(_) | State::Streaming(_) | State::Checking(_) => (Phase::Streaming, true),
+            State::Streaming(_) | State::Checking(_) => (Phase::Streaming, true),
             State::Backoff(state) => (Phase::Streaming, state.next == Next::List),
             // The streaming list has continued as a watch, possibly reopened from its version.
             State::Opening(_) | State::Watching(_) | State::Probing(_) => (Phase::Streaming, false),
@@ -387,7 +387,7 @@ impl Reflector {
             return;
         }
         if exchange.is_connected() {
-            self.fallbacks.list_may_be_too_large();
+            self.list_cut_off(&listing);
         }
         let what = if exchange.is_open() { "the rest of a list" } else { "the response to a list" };
         self.listing_failed(now, Fault::timeout(what), exchange.delay_after_loss(now, &self.config.tuning));
@@ -402,7 +402,7 @@ impl Reflector {
             self.listing_rejected(now, &listing, status, retry_after.map_or(Delay::Step, Delay::RetryAfter));
             return;
         }
-        self.fallbacks.list_may_be_too_large();
+        self.list_cut_off(&listing);
         self.listing_failed(now, Fault::wire(error), Delay::Step);
     }
 
@@ -413,17 +413,17 @@ impl Reflector {
             self.begin_check(now);
             return;
         }
-        if status.code == 403 && self.may_stream_instead() {
-            // The role may allow `watch`. If it does not, the streaming list reports that.
+        if status.code == 403 && self.fallbacks.list_forbidden() {
+            // If the role forbids `watch` too, the streaming list reports that.
             self.discard();
-            self.fallbacks.choose(ListChoice::Stream);
             self.begin_list(now);
             return;
         }
         let fault = Fault::status(status);
         if !status.is_expired() && !status.is_too_large_version() {
-            if matches!(status.code, 408 | 413 | 500..) {
-                self.fallbacks.list_may_be_too_large();
+            // Other codes are usual in an outage, after which pages from all clients would load etcd.
+            if matches!(status.code, 413 | 504) {
+                self.list_cut_off(listing);
             }
             self.listing_failed(now, fault, delay);
             return;
@@ -448,8 +448,11 @@ impl Reflector {
         }
     }
 
-    fn may_stream_instead(&self) -> bool {
-        self.config.strategy == ListStrategy::Auto && self.fallbacks.choice() != Some(ListChoice::Stream)
+    /// Makes relists use pages if `listing` has none, because it may have met a limit of the server or a proxy.
+    fn list_cut_off(&mut self, listing: &Listing) {
+        if listing.limit == 0 {
+            self.fallbacks.unpaged_list_cut_off();
+        }
     }
 
     fn listing_failed(&mut self, now: Time, fault: Fault, delay: Delay) {

@@ -1,11 +1,11 @@
 //! The reflector: lists and watches one collection, and recovers from server and network failures.
 //!
 //! ```text
-//!            start ──► Identifying ── version known ──────────┐
-//!              │          │ unknown                           │
-//!   ┌──────────▼──────────▼┐  refused by the server   ┌───────▼───────┐
+//!            start ───────────────────────────────────────────┐
+//!              │                                              │
+//!   ┌──────────▼───────────┐  refused by the server   ┌───────▼───────┐
 //!   │ Streaming            │─────────────────────────►│ Listing       │◄──┐ next page
-//!   │ (watch with initial  │                          │ (whole, paged)│───┘
+//!   │ (watch with initial  │                          │ (paged)       │───┘
 //!   │  events)             │                          └──────┬────────┘
 //!   └───┬──────────────┬───┘                                 │ committed
 //!       │ end marker   │ failure                      ┌──────▼────────┐
@@ -41,7 +41,7 @@
 //! | `requests.rs` | Whether the next request needs a new connection or new credentials |
 //! | `backoff.rs` | How long a retry waits |
 //! | `watch_failures.rs` | When failing watches lead to a list |
-//! | `list_choice.rs`, `fallbacks.rs` | Whether to list in one response, stream, page or poll |
+//! | `fallbacks.rs`, `cached_list.rs` | Whether to list in one response, page, stream or poll |
 //! | `restore_check.rs`, `rollback.rs` | When to check for a restored server, and which informers list after one |
 //! | `idle_timeout.rs` | Whether watches must end before a proxy closes them |
 //! | `wall_clock.rs` | Whether the host was suspended |
@@ -59,6 +59,7 @@
 mod absence;
 pub(crate) mod awaiting_install;
 mod backoff;
+mod cached_list;
 mod catch_up;
 mod checking;
 mod config;
@@ -67,10 +68,8 @@ mod exchange;
 pub(crate) mod failure;
 mod fallbacks;
 mod health;
-mod identifying;
 mod idle_timeout;
 mod initial_events;
-mod list_choice;
 mod listing;
 mod opening;
 mod phase;
@@ -112,7 +111,6 @@ use exchange::Exchange;
 use failure::{Fault, Repeats};
 use fallbacks::Fallbacks;
 use health::Record;
-use identifying::Identifying;
 use idle_timeout::IdleTimeout;
 use listing::Listing;
 use opening::Opening;
@@ -195,7 +193,6 @@ pub(crate) struct NotInstalled {
 #[allow(clippy::large_enum_variant)]
 enum State {
     Idle,
-    Identifying(Identifying),
     Listing(Listing),
     Streaming(Streaming),
     Opening(Opening),
@@ -315,8 +312,7 @@ impl Reflector {
     pub(crate) fn refresh(&mut self, now: Time) -> Option<u64> {
         match self.state {
             State::Idle | State::Stopped => None,
-            State::Identifying(_)
-            | State::Listing(_)
+            State::Listing(_)
             | State::Streaming(_)
             | State::Opening(_)
             | State::Watching(_)
@@ -325,10 +321,8 @@ impl Reflector {
             | State::Backoff(_) => {
                 self.abandon();
                 self.cursor.require_latest();
-                // The list may have to wait for the server's version.
-                let attempt = self.attempts + 1;
                 self.begin_list(now);
-                Some(attempt)
+                Some(self.attempts)
             }
         }
     }
@@ -346,7 +340,6 @@ impl Reflector {
         exchange.set_wall_clock(unix);
         self.health.contact(now);
         match core::mem::replace(&mut self.state, State::Idle) {
-            State::Identifying(state) => self.identifying_head(now, state, head),
             State::Listing(state) => self.listing_head(now, state, head),
             State::Streaming(state) => self.streaming_head(now, state, head),
             State::Opening(state) => self.opening_head(now, state, head),
@@ -367,10 +360,6 @@ impl Reflector {
             return false;
         }
         let more = match core::mem::replace(&mut self.state, State::Idle) {
-            State::Identifying(state) => {
-                self.identifying_body(now, state, bytes);
-                false
-            }
             State::Listing(state) => self.listing_body(now, state, bytes),
             State::Streaming(state) => self.streaming_body(now, state, bytes),
             State::Watching(state) => self.watching_body(now, state, bytes),
@@ -393,7 +382,6 @@ impl Reflector {
             return;
         }
         match core::mem::replace(&mut self.state, State::Idle) {
-            State::Identifying(state) => self.identifying_end(now, &state, end),
             State::Listing(state) => self.listing_end(now, state, end),
             State::Streaming(state) => self.streaming_end(now, state, end),
             State::Opening(state) => self.opening_end(now, state, end),
@@ -414,7 +402,6 @@ impl Reflector {
             self.restore_check.exclude_from_quiet_period(now, due.at);
         }
         match core::mem::replace(&mut self.state, State::Idle) {
-            State::Identifying(state) => self.identifying_timed_out(now, &state),
             State::Listing(state) => self.listing_timed_out(now, state),
             State::Streaming(state) => self.streaming_timed_out(now, state),
             State::Opening(state) => self.opening_timed_out(now, state),
@@ -436,7 +423,6 @@ impl Reflector {
         let tuning = &self.config.tuning;
         match &self.state {
             State::Idle | State::Stopped => None,
-            State::Identifying(state) => state.deadline(tuning),
             State::Listing(state) => state.deadline(tuning),
             State::Streaming(state) => state.deadline(tuning),
             State::Opening(state) => state.deadline(tuning),
@@ -449,9 +435,10 @@ impl Reflector {
 
     /// Returns the request whose body can be paused. Before the response headers there is nothing to pause.
     pub(crate) fn reading(&self) -> Option<RequestId> {
-        // These states produce nothing to decode, so they are not paused.
-        let is_check = matches!(self.state, State::Identifying(_) | State::Probing(_) | State::Checking(_));
-        self.exchange().filter(|exchange| !is_check && exchange.is_open()).map(|exchange| exchange.id)
+        // Probes and discovery checks produce nothing to decode, so they are not paused.
+        let exchange =
+            if matches!(self.state, State::Probing(_) | State::Checking(_)) { None } else { self.exchange() };
+        exchange.filter(|exchange| exchange.is_open()).map(|exchange| exchange.id)
     }
 
     /// Records that the body of `id` is paused. Time spent paused does not count as the server's silence.
@@ -478,8 +465,7 @@ impl Reflector {
             State::Watching(state) => self.watching_suspended(now, &state),
             State::Idle => {}
             // These states do not wait on an open watch, so their own deadlines are soon enough.
-            state @ (State::Identifying(_)
-            | State::Listing(_)
+            state @ (State::Listing(_)
             | State::Streaming(_)
             | State::Opening(_)
             | State::Probing(_)
@@ -495,7 +481,6 @@ impl Reflector {
 
     fn exchange(&self) -> Option<&Exchange> {
         match &self.state {
-            State::Identifying(state) => Some(&state.exchange),
             State::Listing(state) => state.exchange.as_ref(),
             State::Streaming(state) => Some(&state.exchange),
             State::Opening(state) => Some(&state.exchange),
@@ -508,7 +493,6 @@ impl Reflector {
 
     fn exchange_mut(&mut self, id: RequestId) -> Option<&mut Exchange> {
         let exchange = match &mut self.state {
-            State::Identifying(state) => Some(&mut state.exchange),
             State::Listing(state) => state.exchange.as_mut(),
             State::Streaming(state) => Some(&mut state.exchange),
             State::Opening(state) => Some(&mut state.exchange),
@@ -648,8 +632,7 @@ impl Reflector {
         let is_exempt = match &self.state {
             State::Idle | State::Stopped => true,
             State::Listing(state) => state.is_finished(),
-            State::Identifying(_)
-            | State::Streaming(_)
+            State::Streaming(_)
             | State::Opening(_)
             | State::Watching(_)
             | State::Probing(_)
@@ -670,7 +653,6 @@ impl Reflector {
     pub(crate) fn state_name(&self) -> &'static str {
         match &self.state {
             State::Idle => "idle",
-            State::Identifying(_) => "identifying",
             State::Listing(state) if state.is_finished() => "finished list",
             State::Listing(_) => "listing",
             State::Streaming(_) => "streaming",

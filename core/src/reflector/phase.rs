@@ -8,8 +8,8 @@ use core::fmt;
 pub enum Phase {
     /// Not started.
     Idle,
-    /// Reading a list or committing it to the cache. Also covers the request for `/version` before the first list, and
-    /// the one-object list that checks the server's resource version after a long silence.
+    /// Reading a paged list or committing it to the cache. Also covers the one-object list that checks the server's
+    /// version after a long silence.
     Listing,
     /// Reading a streaming list up to its end marker.
     Streaming,

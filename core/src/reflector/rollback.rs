@@ -103,7 +103,6 @@ impl Reflector {
             // state is an ordinary pause, as between two polls.
             State::Backoff(backoff) if self.phase == Phase::Backoff => backoff.next = Next::List,
             State::Idle
-            | State::Identifying(_)
             | State::Listing(_)
             | State::Streaming(_)
             | State::Opening(_)

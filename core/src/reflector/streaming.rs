@@ -80,7 +80,7 @@ impl Reflector {
         let version = match &freshness {
             // A consistent streaming list costs the server nothing extra, so a stale one is never requested.
             Freshness::Any | Freshness::Latest => "".into(),
-            Freshness::NotOlder(version) => version.to_string(),
+            Freshness::CachedSince(version) | Freshness::NotOlder(version) => version.to_string(),
         };
         let attempt = self.next_attempt();
         self.catch_up.list_sent(attempt, &freshness);

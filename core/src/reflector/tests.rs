@@ -2,12 +2,12 @@
 //!
 //! The tests drive an [`Informer`](crate::informer::Informer), so they assert what a driver sees.
 
+mod cached_list;
 mod catch_up;
 mod clock;
 mod flow;
 mod harness;
 mod health;
-mod list_choice;
 mod listing;
 mod model;
 mod opening;

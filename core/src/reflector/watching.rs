@@ -34,13 +34,23 @@ pub(super) struct Watching {
     reader: StreamReader,
     had_event: bool,
     had_bookmark: bool,
+    /// A frame has stalled halfway, which is reported once for each watch.
+    was_buffered: bool,
     /// How long the stream was a streaming list. A slow list does not make the watch after it a healthy one.
     listed_for: Duration,
 }
 
 impl Watching {
     pub(super) fn new(exchange: Exchange, attempt: u64, reader: StreamReader) -> Self {
-        Watching { exchange, attempt, reader, had_event: false, had_bookmark: false, listed_for: Duration::ZERO }
+        Watching {
+            exchange,
+            attempt,
+            reader,
+            had_event: false,
+            had_bookmark: false,
+            was_buffered: false,
+            listed_for: Duration::ZERO,
+        }
     }
 
     pub(super) fn after_list(self, listed_for: Duration) -> Self {
@@ -88,6 +98,12 @@ impl EventOrder {
 impl Reflector {
     /// Parses a prefix of `bytes` and handles its frames. Returns true if more may be parsed without new input.
     pub(super) fn watching_body(&mut self, now: Time, mut watching: Watching, bytes: &mut &[u8]) -> bool {
+        // The server writes each frame at once, so the rest of this one has waited in a proxy's buffer.
+        let has_stalled = watching.exchange.last_silence >= self.config.tuning.streaming_stall;
+        if has_stalled && watching.reader.is_inside_frame() && !watching.was_buffered {
+            watching.was_buffered = true;
+            self.effects.push_back(Effect::WatchBuffered);
+        }
         let (pieces, more) = watching.reader.feed(bytes);
         self.watching_pieces(now, watching, pieces.into_iter());
         more

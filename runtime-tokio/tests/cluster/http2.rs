@@ -23,11 +23,6 @@ pub(crate) fn h2(addr: SocketAddr) -> Client {
     Client::connect(config.with_http_version(HttpVersion::Http2)).unwrap()
 }
 
-fn from_kubeconfig(addr: SocketAddr, ca: &str) -> Client {
-    let kubeconfig = kubeconfig_text(&serde_json::json!({"server": format!("https://{addr}")}), &serde_json::json!({}));
-    Client::connect(Config::from_kubeconfig_str(&kubeconfig, None).unwrap().with_ca(ca)).unwrap()
-}
-
 /// Returns a factory and the log of its failures.
 fn observed(client: Client) -> (Factory, Log) {
     let failures = Log::default();
@@ -429,39 +424,6 @@ async fn watches_share_a_connection_again_after_each_suspend() {
         eventually("all have reconnected", || seen.connections_of("watch=true").len() >= before.len() + WATCHES).await;
         let after = count_by_connection(&seen.connections_of("watch=true")[before.len()..]);
         assert!(after.len() <= 2 && after.keys().all(|it| !before.contains(it)), "{before:?}, then {after:?}");
-    }
-}
-
-#[tokio::test]
-async fn list_follows_the_request_for_the_version_on_its_connection() {
-    let served = serve();
-    let ca = authority("cluster");
-    let setup = Setup { tls: Some(TlsAcceptor::from(ca.server(&["h2"], None))), ..Setup::default() };
-    let (addr, traffic) = front(&served, setup).await;
-    let factory = Factory::new(from_kubeconfig(addr, &ca.pem));
-    factory.informer::<ConfigMap>();
-    factory.start();
-    factory.synced(LONG).await.unwrap();
-    assert_eq!((traffic.connections_of("/version"), traffic.connections_of("configmaps")[0]), (vec![0], 0));
-}
-
-#[tokio::test]
-async fn request_for_the_version_that_loses_its_stream_or_connection_causes_no_failure() {
-    for fault in [Action::Reset(Reason::INTERNAL_ERROR), Action::Abort] {
-        let served = serve();
-        let ca = authority("cluster");
-        let mut setup = Setup::with_policy(move |_, request| match request.uri().path() {
-            "/version" => fault,
-            _ => Action::Forward,
-        });
-        setup.tls = Some(TlsAcceptor::from(ca.server(&["h2"], None)));
-        setup.max_streams = 1;
-        let (addr, traffic) = front(&served, setup).await;
-        let (factory, failures) = observed(from_kubeconfig(addr, &ca.pem));
-        factory.informer::<ConfigMap>();
-        factory.start();
-        factory.synced(LONG).await.unwrap();
-        assert_eq!((traffic.connections_of("/version").len(), failures.len()), (1, 0), "{failures:?}");
     }
 }
 

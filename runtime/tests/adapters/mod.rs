@@ -22,11 +22,11 @@ pub(crate) mod controller;
 mod deletions;
 pub(crate) mod faults;
 pub(crate) mod fed;
+mod first_list;
 #[cfg(target_os = "linux")]
 pub(crate) mod host;
 mod informer;
 mod joins;
-mod list_choice;
 mod lookups;
 mod mock_server;
 pub(crate) mod reconciles;

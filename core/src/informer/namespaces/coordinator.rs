@@ -137,6 +137,8 @@ impl Coordinator {
         let name = Arc::from(namespace.as_str());
         let mut config = self.config.clone();
         config.reflector.namespace = Some(namespace).filter(|namespace| !namespace.is_empty());
+        // A streaming list shows before its commit whether the role allows a cluster-wide watch.
+        config.reflector.lists_first &= !matches!(self.mode, Mode::Undecided(_));
         let row = table.add_row(config.queue);
         let mut member = Member::new(name, Control::new(config, self.seed), row);
         if let Some(WallClock { unix, at }) = self.wall_clock {

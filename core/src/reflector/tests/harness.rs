@@ -555,8 +555,3 @@ pub(super) fn too_large() -> String {
 pub(super) fn error_event(code: u16, reason: &str) -> String {
     format!("{{\"type\":\"ERROR\",\"object\":{}}}\n", status(code, reason))
 }
-
-/// The response to `/version`.
-pub(super) fn server_version(minor: &str) -> String {
-    format!(r#"{{"major": "1", "minor": "{minor}"}}"#)
-}

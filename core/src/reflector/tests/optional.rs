@@ -304,7 +304,7 @@ fn optional_resource_is_polled_in_one_of_many_namespaces() {
 type Document = (Arc<[u8]>, Time);
 
 #[derive(Default)]
-pub(super) struct Documents(Mutex<BTreeMap<String, Document>>);
+struct Documents(Mutex<BTreeMap<String, Document>>);
 
 impl DiscoveryCache for Documents {
     fn get(&self, path: &str) -> Option<Document> {

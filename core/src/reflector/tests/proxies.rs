@@ -49,6 +49,18 @@ impl World {
 }
 
 #[test]
+fn event_that_stalls_halfway_is_reported_as_buffering() {
+    let line = event("MODIFIED", "a", "6");
+    for (split, pause, warns) in [(10, 15_000, true), (10, 14_000, false), (line.len(), 15_000, false)] {
+        let mut world = World::watching();
+        world.body(&line[..split]);
+        world.pass(pause);
+        world.body(&(line[split..].to_string() + &event("MODIFIED", "a", "7")));
+        assert_eq!((world.has_warned_of_buffering(), world.stored()), (warns, ["ns/a@7".to_string()].into()));
+    }
+}
+
+#[test]
 fn idle_timeout_shortens_watches_until_the_proxy_is_reconfigured() {
     for cut in [10, 20, 35, 50] {
         let mut world = World::watching();

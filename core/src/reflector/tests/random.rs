@@ -1,8 +1,6 @@
 //! Invariants that hold with random servers, drivers and handlers.
 
-use super::harness::{
-    World, bookmark, config, end_marker, error_event, event, list, page, server_version, status, too_large,
-};
+use super::harness::{World, bookmark, config, end_marker, error_event, event, list, page, status, too_large};
 use super::pace::{Reply, most, within};
 use crate::fifo::QueueKind;
 use crate::informer::{InformerConfig, Input};
@@ -201,6 +199,7 @@ fn config_of(strategy: ListStrategy, seed: u64) -> InformerConfig {
         config.reflector.tuning.version_probe = Duration::from_secs(3);
     }
     config.reflector.allow_stale_first_list = seed % 5 < 2;
+    config.reflector.lists_first = seed % 7 < 3;
     if seed % 3 == 0 {
         config.queue = QueueKind::DeltaFifo;
     }
@@ -220,9 +219,7 @@ fn walk(
     mut look: impl FnMut(&World),
 ) -> Result<World, TestCaseError> {
     let bodies = bodies();
-    let mut config = config_of(strategy, seed);
-    // A third of these get whatever the steps send as the version.
-    config.reflector.requests_server_version = seed % 7 < 3;
+    let config = config_of(strategy, seed);
     // Some start with preloaded state, whose version may come from another server.
     let mut world = match seed % 5 {
         0 => World::preloaded(config, seed, &[("a", "2"), ("d", "6")], ["3", "6", "9", "x"][seed as usize / 5 % 4]),
@@ -230,9 +227,6 @@ fn walk(
     };
     world.lazy = lazy;
     world.input(Input::Start);
-    if world.informer.reflector().state_name() == "identifying" && seed % 7 > 0 {
-        world.send_response(200, &server_version(["32", "36"][seed as usize % 7 - 1]));
-    }
     for step in steps {
         take(&mut world, step, &bodies);
         assert_alive(&world)?;

@@ -34,7 +34,7 @@ macro_rules! __reconciler {
                 /// Call it after the declarations, as in the example on [`Controller`].
                 ///
                 /// It also changes two defaults: [`reconcile_deadline`](Self::reconcile_deadline) is 5 minutes, and without
-                /// [`workers`](Self::workers), the number of reconciles depends on what they wait for.
+                /// [`workers`](Self::workers), at most 16 reconciles run at once.
                 #[doc(alias = "Complete")]
                 pub fn reconcile<$($Fut: Future<Output = Result<End, ReconcileError>> + Send + 'static)?>(
                     self,

@@ -266,9 +266,9 @@ impl Config {
         self.offline && !self.accepts_declarations
     }
 
-    /// True if `ListStrategy::Auto` chooses its list by the server's `/version`. Every real server has TLS. One without is a
-    /// simulator, a mock or a local proxy.
-    pub(crate) fn requests_server_version(&self) -> bool {
+    /// True if `ListStrategy::Auto` begins with a list, which is compressed. Every real server has TLS. One without is a
+    /// simulator, a mock or a local proxy, and gets a streaming list.
+    pub(crate) fn lists_first(&self) -> bool {
         self.server.is_tls()
     }
 

@@ -98,7 +98,7 @@ impl FactoryCore {
         let decode_threads = options.decode_threads.unwrap_or_else(|| DecodePool::default_threads(is_async));
         let new_pool = if is_async { DecodePool::for_tasks } else { DecodePool::new };
         let server = config.server.to_string().into();
-        let requests_server_version = config.requests_server_version();
+        let lists_first = config.lists_first();
         let drivers = Arc::default();
         let rollbacks = options.parent_shared.upgrade().map(|parent| Arc::clone(&parent.rollbacks)).unwrap_or_default();
         rollbacks.subscribe(&drivers);
@@ -109,7 +109,7 @@ impl FactoryCore {
             shared: Arc::new(FactoryShared {
                 server,
                 is_member: options.is_member,
-                requests_server_version,
+                lists_first,
                 clock,
                 drivers,
                 changed: Arc::new(Signal::new()),

@@ -35,8 +35,8 @@ pub(crate) struct FactoryShared {
     pub(crate) server: Arc<str>,
     /// Set by `FactoryOptions::member_cluster`.
     pub(crate) is_member: bool,
-    /// See `Config::requests_server_version`.
-    pub(crate) requests_server_version: bool,
+    /// See `Config::lists_first`.
+    pub(crate) lists_first: bool,
     pub(crate) seed: u64,
     pub(crate) fixed_seed: Option<u64>,
     pub(crate) clock: Clock,

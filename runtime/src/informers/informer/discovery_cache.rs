@@ -1,5 +1,4 @@
-//! [`SharedDiscovery`]: the discovery documents with which a factory's informers choose their list and look for
-//! optional resources.
+//! [`SharedDiscovery`]: the discovery documents with which a factory's informers look for optional resources.
 
 use informer_core::__private::informer::DiscoveryCache;
 use informer_core::time::Time;
@@ -9,7 +8,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 /// A document, and when it was requested.
 type Entry = (Arc<[u8]>, Time);
 
-/// By path. It has `/version`, `/apis`, and the versions of each group that lacks an optional resource.
+/// By path. It has `/apis`, and the versions of each group that lacks an optional resource.
 #[derive(Default)]
 pub(crate) struct SharedDiscovery(Mutex<BTreeMap<String, Entry>>);
 

@@ -6,9 +6,7 @@ use super::trace::Trace;
 use crate::__private::informer::{AnyMachine, Rollbacks};
 use crate::informer::Input;
 use crate::reflector::ListStrategy;
-use crate::reflector::tests::harness::{
-    World, bookmark, config, end_marker, error_event, event, list, server_version, too_large,
-};
+use crate::reflector::tests::harness::{World, bookmark, config, end_marker, error_event, event, list, too_large};
 use crate::reflector::tests::proxies::Budget;
 use crate::time::Time;
 use crate::wire::{self, Verb};
@@ -50,17 +48,12 @@ struct Client<'a> {
 
 impl<'a> Client<'a> {
     fn start(server: Server<'a>, budget: Arc<Budget>) -> Self {
-        // Half of the histories have whole lists, and the others streaming lists.
-        let lists_whole = server.history.seed % 2 == 1;
         let mut config = config(ListStrategy::Auto);
-        config.reflector.requests_server_version = lists_whole;
+        config.reflector.lists_first = server.history.seed % 2 == 1;
         let mut world = World::with(config, server.history.seed * 1_000 + server.namespace as u64);
         world.now = Time::from_millis(START);
         world.informer.share_probe_budget(budget);
         world.input(Input::Start);
-        if lists_whole {
-            world.send_response(200, &server_version("36"));
-        }
         let mut client = Client {
             server,
             world,

@@ -1,6 +1,7 @@
 //! [`Coordinator`]: the decisions of a multi-namespace informer, without its object type.
 
-use super::member::{Member, NamespaceStatus};
+use super::member::{Member, MemberId, NamespaceStatus};
+use super::summaries::{Summaries, Summary};
 use super::table::PendingTable;
 use crate::informer::control::Control;
 use crate::informer::untyped::{Action, ControlInput};
@@ -19,9 +20,6 @@ use core::fmt;
 
 /// The only handler of each namespace's machine. It is full while any real handler is.
 const BACKPRESSURE: HandlerId = HandlerId(0);
-
-/// Identifies a member. A namespace that is removed and added again gets a new id, so a late response cannot reach it.
-type MemberId = u32;
 
 /// Whether there is one watch for each namespace, or one for all.
 enum Mode {
@@ -53,6 +51,8 @@ pub(super) struct Coordinator {
     next_member: MemberId,
     /// The members that may have outputs. The oldest goes first, so a namespace is removed before it is listed again.
     active: BTreeSet<MemberId>,
+    /// Current for each member that is not `active`.
+    summaries: Summaries,
     /// The member that waits for `Decoded` or `Committed`.
     waiting: Option<MemberId>,
     /// The earliest deadline of any member.
@@ -92,6 +92,7 @@ impl Coordinator {
             members: BTreeMap::new(),
             next_member: 0,
             active: BTreeSet::new(),
+            summaries: Summaries::default(),
             waiting: None,
             deadline: None,
             started: false,
@@ -223,11 +224,8 @@ impl Coordinator {
         if self.deadline.take_if(|deadline| deadline.at <= now).is_none() {
             return;
         }
-        for (id, member) in &mut self.members {
-            if member.deadline.is_some_and(|deadline| deadline.at <= now) {
-                member.handle(now, ControlInput::Tick, table);
-                self.active.insert(*id);
-            }
+        for id in self.summaries.due(now) {
+            self.send(now, id, ControlInput::Tick, table);
         }
     }
 
@@ -280,16 +278,24 @@ impl Coordinator {
             }
         }
         if self.caught_up < self.requested && self.has_synced() {
-            let rounds = self.members.values_mut().map(|member| member.catch_up_or_skip(now, self.requested));
-            self.caught_up = self.caught_up.max(rounds.min().unwrap_or(self.requested));
+            self.caught_up = self.caught_up.max(self.complete_round(now));
         }
         let phase = self.combined_phase();
         if core::mem::replace(&mut self.phase, phase) != phase {
             return Step::Action { row, action: Action::Notice(Notice::Phase(phase)) };
         }
-        self.deadline = self.members.values().map(|member| member.deadline).fold(None, Deadline::sooner);
+        self.deadline = self.summaries.next_due().and_then(|id| self.members[&id].deadline);
         let own = Deadline::sooner(self.handlers.deadline(), self.skip_deadline(now));
         Step::Action { row, action: Action::Wait(Deadline::sooner(self.deadline, own)) }
+    }
+
+    /// The highest round that each namespace has completed or is left out of.
+    fn complete_round(&mut self, now: Time) -> u64 {
+        let of_failing = self
+            .summaries
+            .failing()
+            .filter_map(|id| Some(self.members.get_mut(&id)?.catch_up_or_skip(now, self.requested)));
+        of_failing.chain(self.summaries.lowest_round()).min().unwrap_or(self.requested)
     }
 
     /// When the next forbidden namespace is left out of the catch-up in progress.
@@ -297,7 +303,8 @@ impl Coordinator {
         if self.caught_up >= self.requested {
             return None;
         }
-        let at = self.members.values().filter_map(|member| member.revoked_at()).filter(|at| *at > now).min()?;
+        let at =
+            self.summaries.failing().filter_map(|id| self.members[&id].revoked_at()).filter(|at| *at > now).min()?;
         Some(Deadline { at, why: "a namespace stays forbidden" })
     }
 
@@ -346,6 +353,7 @@ impl Coordinator {
             action @ (Action::Notice(_) | Action::Unwanted) => Some(action),
             Action::Wait(_) if member.removed => {
                 self.active.remove(&id);
+                self.summaries.replace(id, member.summary, Summary::default());
                 self.waiting = None;
                 table.remove_row(row);
                 // A cluster-wide member is removed only before its first commit.
@@ -356,6 +364,8 @@ impl Coordinator {
                 member.clear_past_failures();
                 self.active.remove(&id);
                 member.deadline = deadline;
+                let summary = member.summarize();
+                self.summaries.replace(id, core::mem::replace(&mut member.summary, summary), summary);
                 self.confirmations
                     .extend(member.take_confirmation().map(|round| (Arc::clone(&member.namespace), round)));
                 self.changes.extend(member.take_change().map(|status| (Arc::clone(&member.namespace), status)));
@@ -399,7 +409,7 @@ impl Coordinator {
     fn may_sync(&self, now: Time) -> bool {
         self.started
             && !self.is_stopped()
-            && !self.members.values().any(|member| member.delays_sync(now))
+            && !self.summaries.unsynced().any(|id| self.members[&id].delays_sync(now))
             && (self.members.is_empty() || self.members.values().any(|member| member.machine.has_synced()))
     }
 
@@ -407,10 +417,7 @@ impl Coordinator {
         if self.is_stopped() || !self.started {
             return self.handlers.phase();
         }
-        let phases = self.members.values().map(|member| member.machine.phase());
-        phases
-            .max_by_key(|phase| (*phase == Phase::Backoff, !matches!(phase, Phase::Watching | Phase::Polling)))
-            .unwrap_or(Phase::Watching)
+        self.summaries.in_worst_phase().map_or(Phase::Watching, |id| self.members[&id].machine.phase())
     }
 
     fn is_stopped(&self) -> bool {
@@ -422,6 +429,9 @@ impl Coordinator {
     }
 
     pub(super) fn health(&self) -> Health {
+        if self.active.is_empty() {
+            return self.summaries.health();
+        }
         self.members.values().map(|member| member.machine.health()).fold(Health::default(), |all, one| Health {
             last_contact: all.last_contact.max(one.last_contact),
             last_event: all.last_event.max(one.last_event),

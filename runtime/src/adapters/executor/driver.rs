@@ -72,6 +72,8 @@ struct DriverTask<'a> {
     /// The events of all requests.
     inbox: Inbox,
     has_started: bool,
+    /// What each of the `requests` was last told.
+    may_linger: bool,
     bytes_since_yield: usize,
 }
 
@@ -92,6 +94,7 @@ impl<'a> DriverTask<'a> {
             requests: BTreeMap::new(),
             inbox: Inbox::default(),
             has_started: false,
+            may_linger: false,
             bytes_since_yield: 0,
         }
     }
@@ -148,6 +151,7 @@ impl<'a> DriverTask<'a> {
     /// Spawns the task that sends a request and passes its response to the inbox.
     fn send(&mut self, request: Request) {
         let (in_flight, sink) = self.inbox.open(request.id);
+        in_flight.allow_lingering(self.may_linger);
         self.requests.insert(request.id, in_flight);
         let work = request::run(Arc::clone(self.factory), self.informer.source(), Box::new(request), sink);
         let is_over = || false;
@@ -166,10 +170,13 @@ impl<'a> DriverTask<'a> {
     }
 
     /// Lets the readers delay and merge their chunks during a streaming list, as `transport/linger.rs` describes.
-    fn update_lingering(&self, turn_started_at: Instant) {
+    fn update_lingering(&mut self, turn_started_at: Instant) {
         // On a clock that a test has paused, a delay might never end.
         let clock_advances = || self.factory.executor.now() > turn_started_at;
         let may_linger = self.informer.is_streaming_list() && clock_advances();
+        if std::mem::replace(&mut self.may_linger, may_linger) == may_linger {
+            return;
+        }
         for request in self.requests.values() {
             request.allow_lingering(may_linger);
         }

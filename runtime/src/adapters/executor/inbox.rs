@@ -10,7 +10,7 @@ use crate::base::sync::{Arc, Mutex};
 use bytes::Bytes;
 use informer_core::reflector::End;
 use informer_core::wire::{Head, RequestId};
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::future::poll_fn;
 use std::mem::{swap, take};
 use std::task::{Context, Poll, Waker};
@@ -35,6 +35,18 @@ struct Channel {
     driver: Option<Waker>,
     /// Requests that wait for room.
     senders: Vec<Waker>,
+    /// The position of each of those requests in `senders`. A multi-namespace informer can have thousands.
+    positions: BTreeMap<RequestId, usize>,
+}
+
+impl Channel {
+    fn wait_for_room(&mut self, request: RequestId, waker: &Waker) {
+        let position = *self.positions.entry(request).or_insert(self.senders.len());
+        match self.senders.get_mut(position) {
+            Some(sender) => sender.clone_from(waker),
+            None => self.senders.push(waker.clone()),
+        }
+    }
 }
 
 /// The driver's end of the channel.
@@ -96,6 +108,7 @@ impl Inbox {
             }
             swap(&mut channel.queue, &mut self.batch);
             let senders = take(&mut channel.senders);
+            channel.positions.clear();
             drop(channel);
             for sender in senders {
                 sender.wake();
@@ -222,9 +235,7 @@ impl ResponseSink {
         poll_fn(move |cx| {
             let mut channel = self.channel.lock();
             if channel.queue.len() == BATCH {
-                if !channel.senders.iter().any(|sender| sender.will_wake(cx.waker())) {
-                    channel.senders.push(cx.waker().clone());
-                }
+                channel.wait_for_room(self.id, cx.waker());
                 return Poll::Pending;
             }
             channel.queue.extend(event.take());

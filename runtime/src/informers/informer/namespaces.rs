@@ -11,7 +11,7 @@ use informer_core::selector::is_subdomain;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-/// Each namespace costs the server a watch, and the driver a little time per event.
+/// Each namespace costs the server a watch.
 const MAX_NAMESPACES: usize = 4096;
 
 /// Adds, removes and inspects the namespaces of an informer from `Factory::multi_namespace`.

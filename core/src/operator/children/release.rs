@@ -11,6 +11,7 @@
 use super::immutable::Pointer;
 use crate::operator::fieldset::{FieldSet, field_element};
 use crate::operator::json::{items, remove, text};
+use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -164,10 +165,11 @@ fn preserve(body: &mut Value, live: &Value, owned: FieldSet<'_>, path: &[String]
     }
     let Some((segment, rest)) = path.split_first() else { return };
     if let (Some(list), Some(live)) = (body.as_array_mut(), live.as_array()) {
+        let positions = positions_by_name(list);
         let elements = owned.list_keys().elements_of(live);
         for (item, element) in live.iter().zip(elements).filter(|(item, _)| is_selected(item, segment)) {
-            if let Some(own) = same_item(list, item) {
-                preserve(own, item, owned.child(element.unwrap_or_default()), rest);
+            if let Some(position) = positions.get(text(&item["name"])) {
+                preserve(&mut list[*position], item, owned.child(element.unwrap_or_default()), rest);
             }
         }
     } else if body.is_object() && !rest.is_empty() && has_field(&live[segment], rest) {
@@ -181,10 +183,15 @@ fn preserve(body: &mut Value, live: &Value, owned: FieldSet<'_>, path: &[String]
 fn copy(body: &mut Value, source: &Value, path: &[String]) {
     let Some((segment, rest)) = path.split_first() else { return };
     if let (Some(list), Some(source)) = (body.as_array_mut(), source.as_array()) {
+        let mut positions = positions_by_name(list);
         for item in source.iter().filter(|item| is_selected(item, segment)) {
-            match same_item(list, item) {
-                Some(own) => copy(own, item, rest),
-                None if rest.is_empty() => list.push(item.clone()),
+            let name = text(&item["name"]);
+            match positions.get(name) {
+                Some(position) => copy(&mut list[*position], item, rest),
+                None if rest.is_empty() => {
+                    positions.insert(name.into(), list.len());
+                    list.push(item.clone());
+                }
                 None => {}
             }
         }
@@ -201,9 +208,15 @@ fn has_field(value: &Value, path: &[String]) -> bool {
     extract(value, path).is_some()
 }
 
-/// The item of `list` that has the name of `item`.
-fn same_item<'a>(list: &'a mut [Value], item: &Value) -> Option<&'a mut Value> {
-    list.iter_mut().find(|own| own["name"] == text(&item["name"]))
+/// The position of the first item of each name.
+fn positions_by_name(list: &[Value]) -> BTreeMap<String, usize> {
+    let mut positions = BTreeMap::new();
+    for (position, item) in list.iter().enumerate() {
+        if let Some(name) = item["name"].as_str() {
+            positions.entry(name.into()).or_insert(position);
+        }
+    }
+    positions
 }
 
 /// The field `name` of `body`. If it is missing, and is a map in `source`, it is added as an empty map.
@@ -235,11 +248,13 @@ fn initialize_new_items(body: &mut Value, initial: &Value, live: &Value, path: &
         }
         return;
     };
+    let in_initial = positions_by_name(items(initial));
+    let in_live = positions_by_name(items(live));
     for item in list.iter_mut().filter(|item| is_selected(item, segment)) {
-        let has_same_name = |other: &&Value| other["name"] == item["name"];
-        let Some(initial) = items(initial).iter().find(has_same_name) else { continue };
-        match items(live).iter().find(has_same_name) {
-            Some(live) => initialize_new_items(item, initial, live, rest),
+        let name = text(&item["name"]);
+        let Some(initial) = in_initial.get(name).map(|position| &initial[position]) else { continue };
+        match in_live.get(name) {
+            Some(position) => initialize_new_items(item, initial, &live[position], rest),
             // The item is new, so it is sent as in a new object, with its released fields.
             None => item.clone_from(initial),
         }

@@ -13,6 +13,7 @@ use super::caches::{Caches, ChildContent, ChildRef, ChildState};
 use crate::object::{Key, Resource};
 use crate::operator::Readiness;
 use crate::operator::children::{Desired, mentioned_secrets};
+use alloc::collections::btree_map::Entry;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::String;
@@ -24,6 +25,10 @@ use serde_json::Value;
 pub(super) struct Children {
     /// The arguments of `apply_child`.
     stated: BTreeMap<ChildRef, Stated>,
+    /// The stated children that are owned passwords, by their key. Several informers can hold one object.
+    passwords: BTreeMap<Key, BTreeSet<ChildRef>>,
+    /// The stated StatefulSets with retained claims, by the key of each Secret that they name.
+    sets_by_secret: BTreeMap<Key, BTreeSet<ChildRef>>,
     /// A hash of the fields of each shared object. Those are neither `stated` nor `applied`.
     shared: BTreeMap<ChildRef, u64>,
     /// The shared objects whose apply has conflicted with the fields of another parent.
@@ -34,6 +39,8 @@ pub(super) struct Children {
     uncached: BTreeMap<ChildRef, Value>,
     /// The results of `apply_child`, in the order in which the calls got them.
     applied: Vec<Arc<ChildState>>,
+    /// The Secrets that each StatefulSet requires, as it was last applied. Only those that were asked for are here.
+    required_secrets: BTreeMap<ChildRef, Vec<String>>,
     /// The recovery instructions for each missing child that has had data, by the annotation that records the child.
     lost: BTreeMap<String, String>,
     /// The namespaces that have rejected a child because they are being deleted.
@@ -53,7 +60,7 @@ struct Stated {
     has_owner: bool,
     is_owned_password: bool,
     /// The Secrets that it names, if it is a StatefulSet with retained claims.
-    secrets_of_claims: Vec<String>,
+    secrets_of_claims: Vec<Key>,
 }
 
 #[derive(Clone, Copy, Default, PartialEq)]
@@ -69,14 +76,26 @@ impl Children {
     /// Adds a child. The error says why the call is invalid.
     pub(super) fn state(&mut self, id: &ChildRef, desired: &Desired) -> Result<(), &'static str> {
         self.check_open()?;
-        let stated = Stated {
+        let entry = match self.stated.entry(id.clone()) {
+            Entry::Occupied(earlier) => return check_same(earlier.get().fingerprint, desired.fingerprint),
+            Entry::Vacant(entry) => entry,
+        };
+        let secrets = if desired.retains_claims() { mentioned_secrets(desired.initial()) } else { Vec::new() };
+        let stated = entry.insert(Stated {
             fingerprint: desired.fingerprint,
             keeps_values: desired.keeps_values(),
             has_owner: desired.has_owner(),
             is_owned_password: desired.is_owned_password(),
-            secrets_of_claims: if desired.retains_claims() { mentioned_secrets(desired.initial()) } else { Vec::new() },
-        };
-        check_same(self.stated.entry(id.clone()).or_insert(stated).fingerprint, desired.fingerprint)
+            secrets_of_claims: secrets.iter().map(|name| Key::new(id.key.namespace(), name)).collect(),
+        });
+
+        if stated.is_owned_password {
+            self.passwords.entry(id.key.clone()).or_default().insert(id.clone());
+        }
+        for secret in &stated.secrets_of_claims {
+            self.sets_by_secret.entry(secret.clone()).or_default().insert(id.clone());
+        }
+        Ok(())
     }
 
     /// Adds a shared object. `contents` is a hash of its fields.
@@ -96,7 +115,13 @@ impl Children {
     }
 
     pub(super) fn add_applied(&mut self, child: Arc<ChildState>) {
+        self.required_secrets.remove(&child.id);
         self.applied.push(child);
+    }
+
+    /// Keeps the names of the Secrets that an applied StatefulSet requires, until it is applied again.
+    pub(super) fn set_required_secrets(&mut self, set: ChildRef, names: Vec<String>) {
+        self.required_secrets.insert(set, names);
     }
 
     /// Records that a child which has had data is missing. `note` is the name of its annotation on the parent.
@@ -119,6 +144,8 @@ impl Children {
     /// `delete_children` also deletes what the cleanup has applied.
     pub(super) fn forget_stated(&mut self) {
         self.stated.clear();
+        self.passwords.clear();
+        self.sets_by_secret.clear();
     }
 
     pub(super) fn begin_pruning(&mut self) {
@@ -173,20 +200,18 @@ impl Children {
 
     /// The pairs of an owned password and a StatefulSet with retained claims that names it, of which `id` is one half.
     pub(super) fn passwords_of_claims(&self, id: &ChildRef) -> Vec<(ChildRef, ChildRef)> {
-        let Some(own) = self.stated.get(id).filter(|it| it.is_owned_password || !it.secrets_of_claims.is_empty())
-        else {
-            return Vec::new();
-        };
-        let names = |set: &Stated, secret: &ChildRef| set.secrets_of_claims.iter().any(|it| it == secret.key.name());
-        let mut pairs = Vec::new();
-        for (other_id, other) in self.stated.iter().filter(|(it, _)| it.key.namespace() == id.key.namespace()) {
-            if own.is_owned_password && names(other, id) {
-                pairs.push((id.clone(), other_id.clone()));
-            } else if other.is_owned_password && names(own, other_id) {
-                pairs.push((other_id.clone(), id.clone()));
-            }
+        let Some(own) = self.stated.get(id) else { return Vec::new() };
+        if own.is_owned_password {
+            let sets = self.sets_by_secret.get(&id.key).into_iter().flatten();
+            return sets.map(|set| (id.clone(), set.clone())).collect();
         }
-        pairs
+        let passwords = own.secrets_of_claims.iter().filter_map(|secret| self.passwords.get(secret)).flatten();
+        BTreeSet::from_iter(passwords).into_iter().map(|password| (password.clone(), id.clone())).collect()
+    }
+
+    /// What was [set](Self::set_required_secrets) for this StatefulSet.
+    pub(super) fn required_secrets(&self, set: &ChildRef) -> Option<&[String]> {
+        self.required_secrets.get(set).map(Vec::as_slice)
     }
 
     pub(super) fn is_shared(&self, id: &ChildRef) -> bool {

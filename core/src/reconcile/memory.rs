@@ -251,6 +251,10 @@ impl ParentMemory {
         self.children.last().is_some_and(|last| (0..=last.id.kind).any(|kind| find(kind).is_ok()))
     }
 
+    pub(super) fn record(&self, id: &ChildRef) -> Option<&ChildRecord> {
+        self.children.binary_search_by(|child| child.id.cmp(id)).ok().map(|index| &self.children[index])
+    }
+
     /// The record of a child, which is added if there is none. The end of this reconcile does not forget it.
     pub(super) fn child(&mut self, id: &ChildRef) -> &mut ChildRecord {
         let index = self.children.binary_search_by(|child| child.id.cmp(id)).unwrap_or_else(|index| {

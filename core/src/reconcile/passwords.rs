@@ -6,12 +6,13 @@
 
 use super::caches::ChildRef;
 use super::machine::Machine;
-use super::volumes::{Set, Volumes, latest_child, protecting_cache, watches_claims};
+use super::volumes::{Set, Volumes, applied_child, cached_child, latest_child};
+use super::volumes::{protecting_cache, stateful_sets, watches_claims};
 use crate::object::{Key, Resource};
 use crate::operator::Readiness;
 use crate::operator::children::required_secrets;
 use crate::operator::view::metadata;
-use crate::operator::volumes::{GENERATED, Generated, NewSecret, SECRET_FIELDS};
+use crate::operator::volumes::{GENERATED, Generated, NewSecret, SECRET_FIELDS, SET_FIELDS};
 use alloc::collections::BTreeSet;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -21,7 +22,7 @@ const SECRETS: Resource = Resource::namespaced("", "v1", "secrets", "Secret");
 
 /// Adds [`GENERATED`] to the body that creates a Secret. `is_renewal` is true if the parent has had one of that name.
 pub(super) fn annotate_generated_secret(
-    machine: &Machine<'_>,
+    machine: &mut Machine<'_>,
     parent_created: u64,
     is_renewal: bool,
     secret: &mut Value,
@@ -39,8 +40,8 @@ pub(super) fn annotate_generated_secret(
 }
 
 /// The names of the generated Secrets that a StatefulSet may have used until this reconcile.
-fn used_secrets(machine: &Machine<'_>) -> Vec<String> {
-    let required = required_by_any(&Volumes::of(machine));
+fn used_secrets(machine: &mut Machine<'_>) -> Vec<String> {
+    let required = required_by_protected_sets(machine);
     let children = &machine.run.children;
     let has_changed_set =
         children.applied().iter().any(|child| child.was_changed && protecting_cache(machine, &child.id).is_some());
@@ -58,9 +59,29 @@ fn used_secrets(machine: &Machine<'_>) -> Vec<String> {
     used
 }
 
+/// The Secrets that the StatefulSets of [`Volumes`] require. Each new Secret asks, so an applied set is decoded once.
+fn required_by_protected_sets(machine: &mut Machine<'_>) -> BTreeSet<String> {
+    let mut required = BTreeSet::new();
+    for id in stateful_sets(machine) {
+        if protecting_cache(machine, &id).is_none() {
+            continue;
+        }
+        if let Some(names) = machine.run.children.required_secrets(&id) {
+            required.extend(names.iter().cloned());
+        } else if let Some(set) = applied_child(machine, &id, SET_FIELDS) {
+            let names = required_secrets(&set);
+            required.extend(names.iter().cloned());
+            machine.run.children.set_required_secrets(id, names);
+        } else if let Some(set) = cached_child(machine, &id, SET_FIELDS) {
+            required.extend(required_secrets(&set));
+        }
+    }
+    required
+}
+
 /// The most serious finding about a generated Secret. Each is compared with the oldest claim of its StatefulSet.
 pub(super) fn find_new_secret(machine: &Machine<'_>, volumes: &Volumes) -> Option<(NewSecret, Readiness)> {
-    let required = required_by_any(volumes);
+    let required = BTreeSet::from_iter(volumes.sets.iter().flat_map(|set| required_secrets(&set.object)));
     let mut findings = Vec::new();
     for set in &volumes.sets {
         let Some((oldest, claim)) = set.claims.iter().min_by_key(|(_, claim)| claim.created) else { continue };
@@ -90,8 +111,4 @@ fn generated_secrets(machine: &Machine<'_>, set: &Set) -> Vec<Value> {
     };
     let required = BTreeSet::from_iter(required_secrets(&set.object));
     machine.memory.created.secrets().filter(|name| required.contains(*name)).filter_map(read).collect()
-}
-
-fn required_by_any(volumes: &Volumes) -> BTreeSet<String> {
-    volumes.sets.iter().flat_map(|set| required_secrets(&set.object)).collect()
 }

@@ -34,15 +34,9 @@ pub(super) struct Set {
 impl Volumes {
     /// Reads the caches. The parent runs again when one of its claims changes.
     pub(super) fn of(machine: &Machine<'_>) -> Self {
-        let Machine { caches, parent, .. } = *machine;
-        let mut ids = BTreeSet::new();
-        for (kind, cache) in caches.kinds().filter(|(kind, _)| caches.claims(*kind).is_some()) {
-            let owned = cache.children(&parent.reference.uid, &parent.manager).unwrap_or_default();
-            ids.extend(owned.into_iter().map(|(key, _)| ChildRef { kind, key }));
-            ids.extend(machine.run.children.wanted().filter(|id| id.kind == kind).cloned());
-        }
+        let parent = machine.parent;
         let mut volumes = Volumes { sets: Vec::new(), is_loading: false };
-        for id in ids {
+        for id in stateful_sets(machine) {
             let Some(cache) = protecting_cache(machine, &id) else { continue };
             let Some(object) = latest_child(machine, &id, SET_FIELDS) else { continue };
             volumes.is_loading |= cache.is_loading(id.key.namespace());
@@ -63,9 +57,21 @@ impl Volumes {
     }
 }
 
+/// The StatefulSets that the parent controls or wants, if their claims are watched.
+pub(super) fn stateful_sets(machine: &Machine<'_>) -> BTreeSet<ChildRef> {
+    let Machine { caches, parent, .. } = *machine;
+    let mut ids = BTreeSet::new();
+    for (kind, cache) in caches.kinds().filter(|(kind, _)| caches.claims(*kind).is_some()) {
+        let owned = cache.children(&parent.reference.uid, &parent.manager).unwrap_or_default();
+        ids.extend(owned.into_iter().map(|(key, _)| ChildRef { kind, key }));
+        ids.extend(machine.run.children.wanted().filter(|id| id.kind == kind).cloned());
+    }
+    ids
+}
+
 /// The cache of the claims of a child, if that is a StatefulSet whose data is protected.
 pub(super) fn protecting_cache<'a>(machine: &Machine<'a>, id: &ChildRef) -> Option<&'a dyn ClaimCache> {
-    let is_disposable = || machine.memory.children().iter().any(|child| child.is_disposable && child.id == *id);
+    let is_disposable = || machine.memory.record(id).is_some_and(|child| child.is_disposable);
     machine.caches.claims(id.kind).filter(|_| !machine.parent.is_terminating && !is_disposable())
 }
 
@@ -76,9 +82,14 @@ pub(super) fn watches_claims(machine: &Machine<'_>) -> bool {
 
 /// A child as this reconcile has applied it, or else as it is cached.
 pub(super) fn latest_child(machine: &Machine<'_>, id: &ChildRef, mask: FieldMask) -> Option<Value> {
-    let applied = machine.run.children.applied().iter().rfind(|child| child.id == *id);
-    match applied.and_then(|child| child.masked(mask).ok()?) {
-        Some(object) => Some(object.into_owned()),
-        None => machine.caches.kind(id.kind).get(&id.key)?.masked(mask).ok(),
-    }
+    applied_child(machine, id, mask).or_else(|| cached_child(machine, id, mask))
+}
+
+pub(super) fn applied_child(machine: &Machine<'_>, id: &ChildRef, mask: FieldMask) -> Option<Value> {
+    let applied = machine.run.children.applied().iter().rfind(|child| child.id == *id)?;
+    Some(applied.masked(mask).ok()??.into_owned())
+}
+
+pub(super) fn cached_child(machine: &Machine<'_>, id: &ChildRef, mask: FieldMask) -> Option<Value> {
+    machine.caches.kind(id.kind).get(&id.key)?.masked(mask).ok()
 }

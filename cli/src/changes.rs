@@ -5,6 +5,7 @@
 
 mod compare;
 mod entries;
+mod field_set;
 mod page;
 #[cfg(test)]
 mod tests;

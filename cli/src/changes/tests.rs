@@ -122,3 +122,21 @@ fn update_of_a_polled_object_without_a_version_is_printed() {
     let text = view.event(&Notification::Updated { old: node(1), new: node(2), cause: Cause::Relist }).unwrap();
     assert!(text.ends_with(" NodeMetrics a updated\n  ~ usage.cpu: 1 -> 2 (no owner)"), "{text}");
 }
+
+#[test]
+fn items_are_found_by_keys_of_any_fields_and_by_value() {
+    let before = json!({"ports": [{"port": 1}], "finalizers": ["a"]});
+    let after = json!({"ports": [{"port": 1}, {"port": 2, "protocol": "UDP"}, {"port": 3}], "finalizers": ["a", "b"]});
+    let owners = json!({
+        "a": {"f:ports": {r#"k:{"port":2,"protocol":"UDP"}"#: {}, r#"k:{"port":3}"#: {}}},
+        "b": {"f:ports": {r#"k:{"port":2,"protocol":"TCP"}"#: {}}, "f:finalizers": {r#"v:"b""#: {}}},
+    });
+    let mut lines = lines(&owned(before, owners.clone()), &owned(after, owners));
+    lines.sort();
+    let expected = [
+        r#"  + finalizers[1]: "b" by b"#,
+        r#"  + ports[port=2]: {"port":2,"protocol":"UDP"} by a"#,
+        r#"  + ports[port=3]: {"port":3} by a"#,
+    ];
+    assert_eq!(lines, expected);
+}

@@ -4,37 +4,29 @@
 
 use super::compare::{Change, Edit, Step};
 use super::entries::entries_of;
-use serde_json::{Map, Value};
+use super::field_set::FieldSet;
+use serde_json::Value;
+
+/// What each manager owns in one object.
+pub(super) struct Ownership<'a>(Vec<(&'a str, FieldSet<'a>)>);
 
 /// What each manager owns at and below one path.
-#[derive(Clone)]
-pub(super) struct Ownership<'a>(Vec<Entry<'a>>);
-
-#[derive(Clone)]
-struct Entry<'a> {
-    manager: &'a str,
-    /// In the format `FieldsV1`.
-    fields: &'a Map<String, Value>,
-}
+struct Below<'s, 'a>(Vec<(&'a str, &'s FieldSet<'a>)>);
 
 impl<'a> Ownership<'a> {
     pub(super) fn of(object: &'a Value) -> Self {
-        let entry =
-            |it: &'a Value| Some(Entry { manager: it["manager"].as_str()?, fields: it["fieldsV1"].as_object()? });
+        let entry = |it: &'a Value| Some((it["manager"].as_str()?, FieldSet::new(&it["fieldsV1"])?));
         Ownership(entries_of(object).iter().filter_map(entry).collect())
     }
 
     pub(super) fn managers(&self) -> Vec<&'a str> {
-        let mut names: Vec<_> = self.0.iter().map(|entry| entry.manager).collect();
-        names.sort_unstable();
-        names.dedup();
-        names
+        self.root().managers()
     }
 
     /// The owners of the changed field, or of the atomic list or map that contains it. `previous` is from before the change.
     pub(super) fn owners(&self, change: &Change<'_>, previous: &Self) -> Vec<&'a str> {
-        let mut current = self.clone();
-        let mut previous = previous.clone();
+        let mut current = self.root();
+        let mut previous = previous.root();
         for step in &change.path.0 {
             current = current.descend(step);
             previous = previous.descend(step);
@@ -50,27 +42,24 @@ impl<'a> Ownership<'a> {
         }
     }
 
-    fn is_leaf(&self) -> bool {
-        self.0.iter().all(|entry| entry.fields.is_empty())
-    }
-
-    fn descend(&self, step: &Step<'_>) -> Self {
-        let below = |entry: &Entry<'a>| {
-            let fields = match step {
-                Step::Field(name) => entry.fields.get(&format!("f:{name}"))?,
-                Step::Item { value, .. } => entry.fields.iter().find(|(key, _)| selects(key, value))?.1,
-            };
-            Some(Entry { manager: entry.manager, fields: fields.as_object()? })
-        };
-        Ownership(self.0.iter().filter_map(below).collect())
+    fn root(&self) -> Below<'_, 'a> {
+        Below(self.0.iter().map(|(manager, fields)| (*manager, fields)).collect())
     }
 }
 
-/// True if a key such as `k:{"name":"web"}` or `v:"a"` stands for this item.
-fn selects(key: &str, item: &Value) -> bool {
-    match key.split_once(':').map(|(form, json)| (form, serde_json::from_str::<Value>(json))) {
-        Some(("k", Ok(Value::Object(fields)))) => fields.iter().all(|(name, value)| item[name] == *value),
-        Some(("v", Ok(value))) => *item == value,
-        Some(_) | None => false,
+impl<'a> Below<'_, 'a> {
+    fn managers(&self) -> Vec<&'a str> {
+        let mut names: Vec<_> = self.0.iter().map(|(manager, _)| *manager).collect();
+        names.sort_unstable();
+        names.dedup();
+        names
+    }
+
+    fn is_leaf(&self) -> bool {
+        self.0.iter().all(|(_, fields)| fields.is_empty())
+    }
+
+    fn descend(&self, step: &Step<'_>) -> Self {
+        Below(self.0.iter().filter_map(|&(manager, fields)| Some((manager, fields.below(step)?))).collect())
     }
 }

@@ -8,7 +8,7 @@
 //! ```
 //!
 //! The cases are written once, in `cases`, which `on_threads` and `on_tokio` both include.
-#![expect(clippy::duplicate_mod, reason = "the cases are compiled for each adapter")]
+#![allow(clippy::duplicate_mod)] // the cases are compiled for each adapter
 
 mod measure;
 mod on_threads;
@@ -34,6 +34,9 @@ fn main() {
         return server::serve();
     }
     // Cargo passes `--bench`, and criterion's options reach every benchmark of the package.
+    if arguments.iter().any(|argument| argument == "--quick") {
+        return println!("growth takes minutes, so --quick leaves it out");
+    }
     let filters = Vec::from_iter(arguments.into_iter().filter(|argument| !argument.starts_with('-')));
     rlimit::increase_nofile_limit(u64::MAX).expect("the soft limit may rise to the hard one");
 

@@ -13,7 +13,7 @@ pub(super) const CASES: &[Case] = &[
     Case { name: "children/create", unit: "child", size: 50, run: |size| create(&PLAIN, size) },
     Case { name: "children/unchanged", unit: "child", size: 50, run: unchanged },
     Case { name: "children/change", unit: "child", size: 50, run: |size| change(&PLAIN, size, size) },
-    Case { name: "children/create-only", unit: "child", size: 30, run: |size| create(&CREATE_ONLY, size) },
+    Case { name: "children/create-only", unit: "child", size: 100, run: |size| create(&CREATE_ONLY, size) },
     Case { name: "children/exact", unit: "child", size: 50, run: |size| change(&EXACT, size, size) },
     Case { name: "children/elsewhere", unit: "child", size: 50, run: |size| create(&ELSEWHERE, size) },
     Case { name: "children/long-list", unit: "item", size: 500, run: |size| change(&LONG_LIST, size, 1) },

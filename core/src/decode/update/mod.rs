@@ -26,6 +26,17 @@ use alloc::vec::Vec;
 use core::fmt;
 use serde_json::{Map, Value, json};
 
+/// The members of `metadata` that the server keeps or sets, if an update lacks them.
+const SET_BY_SERVER: [&str; 7] = [
+    "creationTimestamp",
+    "deletionGracePeriodSeconds",
+    "deletionTimestamp",
+    "generation",
+    "namespace",
+    "resourceVersion",
+    "uid",
+];
+
 /// The subresource to read before an update of `subresource`. An empty name stands for the object itself.
 ///
 /// Those listed here replace parts of the object, and need not be readable. Others, such as `scale`, are a kind of their own.
@@ -224,6 +235,8 @@ impl<'a> Update<'a> {
     fn is_kept_by_server(&self, path: &[Step<'_>]) -> bool {
         match path {
             [Step::Member("metadata"), Step::Member("managedFields")] => true,
+            [Step::Member("metadata"), Step::Member(name)] => !self.has_version && SET_BY_SERVER.contains(name),
+            [Step::Member("apiVersion" | "kind")] => !self.has_version,
             [Step::Member("spec")] => self.subresource == "status",
             // Only built-in kinds can be updated without a version, and their status is a subresource.
             [Step::Member("status")] => self.subresource.is_empty() && !self.has_version,

@@ -147,6 +147,30 @@ fn body_without_a_version_is_refused_only_if_its_type_lacks_a_field() {
 }
 
 #[test]
+fn body_without_a_version_needs_no_member_that_the_server_sets() {
+    #[derive(Deserialize, Serialize)]
+    struct Named {
+        metadata: Name,
+    }
+    #[derive(Deserialize, Serialize)]
+    struct Name {
+        name: String,
+    }
+    let round_trip = |json: &Value| Ok(json!(serde_json::from_str::<Named>(&json.to_string())?));
+    let body = json!({"metadata": {"name": "a"}});
+    let metadata = json!({
+        "name": "a", "namespace": "web", "uid": "u", "resourceVersion": "7", "generation": 2,
+        "creationTimestamp": "2026-01-01T00:00:00Z",
+    });
+    let mut stored = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata});
+    assert_eq!(complete_update(&body, &stored, "", &round_trip), Ok(None));
+
+    stored["metadata"]["labels"] = json!({"app": "web"});
+    let refusal = Erasure::WithoutVersion("metadata.labels".into());
+    assert_eq!(complete_update(&body, &stored, "", &round_trip), Err(refusal));
+}
+
+#[test]
 fn stored_object_that_does_not_fit_the_type_is_refused_unless_the_body_is_stale() {
     let body = object(json!({"n": 1}));
     let mut stored = object(json!({"n": "one"}));

@@ -38,8 +38,10 @@ pub(crate) struct EditedList<'a> {
 impl EditedList<'_> {
     /// The unknown fields whose item is not confirmed by both its position and its content.
     ///
-    /// Neither is enough alone. From `[a]` to `[b, a]`, the mutator may have inserted `b`, or renamed `a` and appended
-    /// a new `a`. From `[a, b]` to `[c, d]`, it may have edited the items in place, or also swapped them.
+    /// Neither is enough alone. From `[a, b]` to `[b, c]`, the mutator may have removed `a` and appended `c`, or renamed
+    /// both. From `[a, b]` to `[c, d]`, it may have edited the items in place, or also swapped them.
+    ///
+    /// If it has only inserted items, or only removed some, the order of the others counts as their position.
     pub(crate) fn fields_at_risk(&self) -> BTreeSet<Path> {
         let EditedList { path, sent, before, after, sources, origins } = *self;
 
@@ -57,7 +59,8 @@ impl EditedList<'_> {
         let is_confirmed = |at: usize| origins.partners.get(at) == Some(&Some(at)) && keeps_content[at];
         // The missing items were removed only if no remaining item can be one of them.
         let is_truncated = after.len() < before.len() && (0..after.len()).all(is_confirmed);
-        let unconfirmed = (0..before.len()).filter(|old| !is_truncated && !is_confirmed(*old));
+        let are_all_confirmed = is_truncated || only_adds(before, after) || only_adds(after, before);
+        let unconfirmed = (0..before.len()).filter(|old| !are_all_confirmed && !is_confirmed(*old));
         let mut fields = BTreeSet::from_iter(unconfirmed.flat_map(|old| of_typed(old).paths()));
 
         // Content confirms nothing if another item fits as well. That matters where the two have different fields.
@@ -69,6 +72,13 @@ impl EditedList<'_> {
         }
         fields
     }
+}
+
+/// True if `whole` has the items of `part` in their order, and no other item that equals one of them.
+fn only_adds(part: &[&RawValue], whole: &[&RawValue]) -> bool {
+    let part = Vec::from_iter(part.iter().map(|item| item.get()));
+    let texts = HashSet::<&str>::from_iter(part.iter().copied());
+    whole.iter().map(|item| item.get()).filter(|text| texts.contains(text)).eq(part)
 }
 
 impl<'a> Decoded<'a> {

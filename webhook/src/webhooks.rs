@@ -80,7 +80,8 @@ impl Webhooks {
     /// Adds a validator of the custom resource `T`. An object that does not fit `T` is refused.
     ///
     /// If the CRD has the subresource `scale`, a write to that calls the validator with the object and its new count. The
-    /// webhook server reads the object for that, so its roles have `get` on `T`.
+    /// webhook server reads the object for that, so its roles have `get` on `T`. An autoscaler writes in this way too, so a
+    /// validator that restricts who edits the spec must admit it.
     pub fn validate<T: Object>(
         self,
         validate: impl Fn(&T, &Review<T>) -> Result<(), BoxError> + Send + Sync + 'static,
@@ -106,16 +107,18 @@ impl Webhooks {
     /// An object that does not fit `T` is refused. If the stored object does not fit either, the mutator is skipped with a
     /// warning, so that the object can be repaired or deleted.
     ///
-    /// A list item with fields that `T` lacks must stay at its position, and be recognisable there. Otherwise the request
-    /// is refused, because those fields could be lost or end up on another item. An item is recognisable if it is unchanged,
-    /// or if all of these hold:
+    /// A mutator may only insert items into a list, or only remove some, unless such an item equals one that stays. In any
+    /// other edit, an item with fields that `T` lacks must stay at its position, and be recognisable there. Otherwise the
+    /// request is refused, because those fields could be lost or end up on another item. An item is recognisable if it is
+    /// unchanged, or if all of these hold:
     ///
     /// - It keeps its `name`. Without a name, it has only gained members, or differs in one member.
     /// - It keeps one of its values, if it had any, and gains none that another item has lost.
     /// - No other changed item resembles it as much, unless both have the same unknown fields.
     ///
-    /// So a mutator can append items, remove the last ones, and edit them in place. A new item with the name and position
-    /// of an earlier one counts as an edit of that one. A set's items can change their positions with any edit. Moving an
+    /// So a mutator that edits items in place can also append items, or remove the last ones. A new item with the name and
+    /// position of an earlier one counts as an edit of that one. To rename an item and add a copy of the original counts as
+    /// an insertion, so the copy gets the unknown fields. A set's items can change their positions with any edit. Moving an
     /// object with unknown fields to another field is refused too.
     ///
     /// A write to the subresource `scale` calls no mutator, because it can change nothing but the count.

@@ -267,18 +267,28 @@ fn edit_that_could_lose_or_misplace_an_unknown_field_is_refused() {
     check(&pod, CLAIM, rename_volume);
     check(&pod, "spec.volumes[].emptyDir", |spec| spec.volumes.swap(0, 1));
     check(&pod, SUB_PATH, prefix_mounts);
-    check(&pod, SUB_PATH, insert_mount);
+    check(&pod, SUB_PATH, |spec| {
+        insert_mount(spec);
+        spec.containers[0].volume_mounts[1].read_only = true;
+    });
 
     // The first mount becomes equal to the old second one.
     pod["spec"]["containers"][0]["volumeMounts"][1]["mountPath"] = "/mnt/db".into();
     check(&pod, SUB_PATH, prefix_mounts);
+}
 
-    // This looks like an insertion in front.
-    pod["spec"]["volumes"].as_array_mut().unwrap().pop();
-    check(&pod, CLAIM, |spec| {
-        rename_volume(spec);
-        spec.volumes.push(Volume { name: "data".into() });
+#[test]
+fn unknown_fields_stay_with_their_items_after_an_insertion_or_a_removal_in_front() {
+    let mut pod = pod_with_two_mounts();
+    let webhooks = editing_pods(|spec| {
+        insert_mount(spec);
+        spec.volumes.retain(|volume| volume.name != "data");
     });
+    let admitted = webhooks.admit(&pod, None).unwrap();
+    pod["spec"]["volumes"].as_array_mut().unwrap().remove(0);
+    let mounts = pod["spec"]["containers"][0]["volumeMounts"].as_array_mut().unwrap();
+    mounts.insert(0, json!({"name": "cache", "mountPath": "/cache"}));
+    assert_eq!((admitted.object, admitted.warnings), (pod, Vec::new()));
 }
 
 #[test]
@@ -306,12 +316,10 @@ fn items_with_unknown_fields_can_be_appended_to_edited_in_place_and_truncated() 
 fn field_that_the_type_skips_when_serializing_is_not_unknown() {
     let mut pod = pod_with_two_mounts();
     let mount = json!({"name": "data", "mountPath": "/db", "readOnly": false, "none": null, "empty": []});
-    pod["spec"]["containers"][0]["volumeMounts"] = json!([mount]);
-    let admitted = editing_pods(insert_mount).admit(&pod, None).unwrap().object;
-    assert_eq!(
-        admitted["spec"]["containers"][0]["volumeMounts"],
-        json!([{"name": "cache", "mountPath": "/cache"}, mount])
-    );
+    let cache = json!({"name": "cache", "mountPath": "/cache"});
+    pod["spec"]["containers"][0]["volumeMounts"] = json!([mount, cache]);
+    let admitted = editing_pods(|spec| spec.containers[0].volume_mounts.reverse()).admit(&pod, None).unwrap().object;
+    assert_eq!(admitted["spec"]["containers"][0]["volumeMounts"], json!([cache, mount]));
 }
 
 #[test]

@@ -101,17 +101,18 @@ fn save_waits_for_the_acknowledgement_of_an_item() {
 }
 
 #[test]
-fn saving_without_a_schema_is_refused() {
+fn drain_and_save_works_without_a_schema() {
     on_runtime(|| {
         let served = serve();
-        let (_factory, maps) = super::backlog::synced_informer(&served);
-        for result in [block_on(maps.save(LONG)), block_on(maps.drain_and_save(LONG))] {
-            assert!(
-                matches!(&result, Err(Error::InvalidSpec(text)) if text.contains("call schema(name)")),
-                "{result:?}"
-            );
-        }
-        let panic = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| maps.saved())).unwrap_err();
-        assert!(panic.downcast_ref::<String>().unwrap().contains("call schema(name)"));
+        put(&served, "web/a", "1");
+        let factory = factory(&served);
+        let maps = factory.informer_with(InformerSpec::<ConfigMap>::new());
+        let log = Log::default();
+        let registration = maps.handle(log.handler());
+        factory.start();
+
+        assert_eq!(block_on(maps.drain_and_save(LONG)).unwrap().objects().len(), 1);
+        wait_finished(&registration);
+        assert_eq!(log.lines(), ["*web/a=1"]);
     });
 }

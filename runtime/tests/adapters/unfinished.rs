@@ -198,3 +198,28 @@ fn consumer_that_is_added_after_the_sync_receives_the_deletions_until_the_next_s
         assert_eq!(received(), ["*web/recreated=2"]);
     });
 }
+
+#[test]
+fn handler_that_is_added_again_receives_no_finished_deletion_of_a_name_in_use() {
+    on_runtime(|| {
+        let served = serve();
+        put(&served, "web/a", "1");
+        let saved = save_now(&served);
+        delete(&served, "web/a");
+        put(&served, "web/a", "2");
+
+        let factory = factory(&served);
+        let maps = factory.informer_with(saving_spec().preloaded(saved));
+        factory.start();
+        block_on(factory.synced(LONG)).unwrap();
+        let term = || {
+            let log = Log::default();
+            let registration = maps.handle(log.handler());
+            assert!(handler_syncs(&registration));
+            assert!(drain(&registration));
+            log.lines()
+        };
+        assert_eq!(term(), ["*web/a=1", "?web/a=1", "*web/a=2"]);
+        assert_eq!(term(), ["*web/a=2"]);
+    });
+}

@@ -372,7 +372,7 @@ fn duplicates_in_saved_state_are_dropped_outside_the_factory_lock() {
         Obj::new(key("a"), Uid::new("u"), Version::new(version), value)
     });
     let saved = informer_core::store::checkpoint::Saved::new("pods", twice, Version::new("9"));
-    let informer = factory.informer(hooked(&hook).schema("pods").preloaded(saved)).unwrap();
+    let informer = factory.informer(hooked(&hook).schema("pods").preloaded(saved.with_schema("pods"))).unwrap();
     assert_eq!((times.load(Ordering::Relaxed), informer.lister().get(&key("a")).unwrap().version().as_str()), (1, "6"));
     hook.lock().take();
 }
@@ -697,8 +697,11 @@ fn saved_state_replaced_before_it_is_hashed_drops_every_object_despite_panics() 
         let saved = informer_core::store::checkpoint::Saved::new("pods", (0..SLICE + 2).map(of), Version::new("2"));
         let factory = factory();
         let check = MutationCheck::new(|_: &PanicsOnDrop| resume_unwind(Box::new("no hash, and so no handle")));
-        let informer =
-            factory.informer(panics_on_drop(&dropped).check_mutations(check).schema("pods").preloaded(saved)).unwrap();
+        let informer = factory
+            .informer(
+                panics_on_drop(&dropped).check_mutations(check).schema("pods").preloaded(saved.with_schema("pods")),
+            )
+            .unwrap();
         let mut driver = TestDriver::take(&factory);
         driver.list(&[]);
         assert!(informer.lister().is_empty());

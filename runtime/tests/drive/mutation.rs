@@ -194,8 +194,9 @@ fn preloaded_objects_are_hashed_by_the_driver_outside_the_factory_lock() {
         Obj::new(key(name), uid, version, Cell(AtomicU32::new(content)))
     });
     let saved = informer_core::store::checkpoint::Saved::new("pods", objects, informer_core::Version::new("9"));
-    let informer =
-        factory.informer(cells(check.every(Duration::from_millis(100))).schema("pods").preloaded(saved)).unwrap();
+    let informer = factory
+        .informer(cells(check.every(Duration::from_millis(100))).schema("pods").preloaded(saved.with_schema("pods")))
+        .unwrap();
     assert_eq!(hashed.load(Ordering::Relaxed), 0, "informers are made under the factory's lock");
     assert!(factory_slot.set(Arc::new(factory)).is_ok());
     let mut driver = TestDriver::take(factory_slot.get().unwrap());

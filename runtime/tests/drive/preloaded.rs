@@ -89,8 +89,8 @@ fn unchanged_objects_are_not_decoded_or_transformed_again() {
         Ok(object)
     };
     let objects: Vec<_> = ["a", "b", "c"].iter().map(|name| object(name, "5", "")).collect();
-    let informer =
-        factory.informer(spec().transform(transform).schema("pods").preloaded(saved(&objects, "9"))).unwrap();
+    let saved = saved(&objects, "9").with_schema("pods");
+    let informer = factory.informer(spec().transform(transform).schema("pods").preloaded(saved)).unwrap();
     let mut driver = TestDriver::take(&factory);
     driver.process(IoEvent::Start);
     let before = informer.lister().get(&key("a")).unwrap();
@@ -106,11 +106,11 @@ fn saved_state_with_a_transform_requires_a_schema() {
 }
 
 #[test]
-fn deleted_object_is_kept_only_if_the_informer_can_be_saved() {
-    for can_be_saved in [false, true] {
+fn deleted_object_is_kept_only_if_the_informer_has_a_schema() {
+    for has_schema in [false, true] {
         let factory = factory();
         let tracked = spec().transform(|_| Ok(Arc::new(())));
-        let informer = factory.informer(if can_be_saved { tracked.schema("pods") } else { tracked }).unwrap();
+        let informer = factory.informer(if has_schema { tracked.schema("pods") } else { tracked }).unwrap();
         let mut driver = TestDriver::take(&factory);
         let consumer = informer.channel(HandlerOptions::default());
         driver.list(&["a"]);
@@ -118,7 +118,7 @@ fn deleted_object_is_kept_only_if_the_informer_can_be_saved() {
         drop(consumer);
         driver.watch("DELETED", "a", 6, "");
         driver.drive.rest();
-        assert_eq!(object.upgrade().is_some(), can_be_saved);
+        assert_eq!(object.upgrade().is_some(), has_schema);
     }
 }
 
@@ -329,7 +329,7 @@ fn late_controller_reconciles_a_saved_object_that_has_stopped_matching_its_predi
 }
 
 #[test]
-fn request_with_a_schema_does_not_share_an_informer_that_cannot_save() {
+fn request_with_a_schema_does_not_share_an_informer_that_keeps_no_deletions() {
     let factory = factory();
     factory.informer(spec()).unwrap();
     let result = factory.informer(spec().schema(std::any::type_name::<DynamicObject>()));

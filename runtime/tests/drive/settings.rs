@@ -265,3 +265,17 @@ fn default_transforms_surround_those_of_the_spec() {
     TestDriver::take(&factory).list(&["a"]);
     assert_eq!(*shared.lister().get(&key("a")).unwrap(), "json, spec, typed");
 }
+
+#[test]
+fn first_save_without_a_schema_warns() {
+    for (spec, expected) in [(spec(), &["call schema(name)"][..]), (spec().schema("pods"), &[])] {
+        let (factory, reports) = reporting();
+        let informer = factory.informer(spec).unwrap();
+        let mut driver = TestDriver::take(&factory);
+        driver.list(&["a"]);
+        for _ in 0..2 {
+            assert_eq!(informer.saved().unwrap().objects().len(), 1);
+        }
+        assert_reports(&reports(), expected);
+    }
+}

@@ -3,6 +3,7 @@
 use super::*;
 use informer_core::LossyObjectMeta;
 use informer_core::store::checkpoint::{Saved, SavedError};
+use std::any::type_name;
 
 macro_rules! released {
     ($file:literal) => {
@@ -91,8 +92,7 @@ fn first_list<T: Object<Meta = LossyObjectMeta>>(
         log.lock().push_str(&object.metadata().name);
         Ok(object)
     });
-    // The released files have no schema name, which a transform now requires.
-    let (factory, informer) = open(spec.schema("pods v1"), file);
+    let (factory, informer) = open(spec, file);
     let mut driver = TestDriver::take(&factory);
     driver.process(IoEvent::Start);
     driver.respond_to_list("5", items);
@@ -125,7 +125,7 @@ fn released_content_hashes_still_match() {
         (typed(), released!("531468e", "typed.jsonl")),
         (typed().without_managed_fields(), released!("531468e", "without-managed-fields.jsonl")),
     ] {
-        assert_eq!(first_list(spec, file, &items), ("xy".into(), "b".into()));
+        assert_eq!(first_list(spec.schema(type_name::<Pod>()), file, &items), ("xy".into(), "b".into()));
     }
 }
 
@@ -144,9 +144,10 @@ fn released_page_tokens_open() {
 #[test]
 fn first_list_decodes_only_what_differs_from_the_saved_state() {
     let items = [item("a", "x"), item("b", "y")];
-    assert_eq!(first_list(spec(), released!("dynamic.jsonl"), &items), ("xy".into(), "b".into()));
+    let unnamed = spec().schema(type_name::<DynamicObject>());
+    assert_eq!(first_list(unnamed, released!("dynamic.jsonl"), &items), ("xy".into(), "b".into()));
     assert_eq!(
-        first_list(typed(), &current_file(), &items.map(|item| with_extra_field(&item))),
+        first_list(typed().schema("pods v1"), &current_file(), &items.map(|item| with_extra_field(&item))),
         ("xy".into(), "b".into())
     );
 }
@@ -155,7 +156,7 @@ fn first_list_decodes_only_what_differs_from_the_saved_state() {
 fn recorded_hash_is_not_trusted_for_an_edited_line() {
     let items = ["a", "b"].map(|name| with_extra_field(&item(name, "x")));
     let edited = current_file().replacen(r#""l":"x""#, r#""l":"edited""#, 1);
-    assert_eq!(first_list(typed(), &edited, &items), ("xx".into(), "a".into()));
+    assert_eq!(first_list(typed().schema("pods v1"), &edited, &items), ("xx".into(), "a".into()));
 }
 
 #[test]

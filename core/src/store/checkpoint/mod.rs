@@ -20,7 +20,7 @@
 //!   match the informer.
 //! - `of`: The collection in words. Checked only if there is no `origin` to compare.
 //! - `schema`: The name given to `InformerSpec::schema`, or else the Rust type name, which is compared without module
-//!   paths. A file with the type name opens under any schema name.
+//!   paths.
 //! - `resourceVersion`: The version that the cache was synced to.
 //! - `objects`: The number of lines that follow. A truncated file is rejected.
 //! - `earlier`: Optional. How many of the first lines are objects that the cache had deleted or replaced. Their keys
@@ -200,8 +200,7 @@ impl<T> Saved<T> {
             Some(_) => {}
             None => SavedError::check_of(&self.of, of)?,
         }
-        // A state that was saved without a schema name stays usable when the program adds one.
-        if same_type_name(&self.schema, type_name::<T>()) {
+        if schema == type_name::<T>() && same_type_name(&self.schema, schema) {
             return Ok(());
         }
         SavedError::check_schema(&self.schema, schema)
@@ -368,8 +367,6 @@ impl<T> Saved<T> {
         }
         saved.check(of, origin, schema)?;
 
-        // The hashes of a state without a schema name stay valid while the type has the same path.
-        let hashed_schema = if saved.schema == type_name::<T>() { type_name::<T>() } else { schema };
         let mut objects = Vec::new();
         for (at, line) in lines.enumerate() {
             let at = at + 2;
@@ -380,7 +377,7 @@ impl<T> Saved<T> {
             let value = build(read.object.get())
                 .map_err(|error| SavedError::at(at, BadItem::new(Some(key.clone()), version.clone(), error)))?;
             let hash = match read.content_hash.and_then(|hex| u64::from_str_radix(&hex, 16).ok()) {
-                Some(masked) => ContentHash::from_bits(masked ^ mask(hashed_schema, read.object)),
+                Some(masked) => ContentHash::from_bits(masked ^ mask(schema, read.object)),
                 // Matches if the object was saved exactly as the server sends it.
                 None => origin.and_then(|origin| ContentHash::of_json(read.object.get(), &origin.version)),
             };
@@ -543,10 +540,11 @@ mod tests {
     }
 
     #[test]
-    fn state_without_a_schema_name_opens_under_any_name() {
+    fn state_with_the_name_of_its_type_is_rejected_under_a_new_name() {
         let lines = lines();
-        let read = Saved::<u32>::read_as("numbers", "numbers-1", lines.iter().map(String::as_str), |_| Ok(0));
-        assert_eq!(read.unwrap().schema(), "numbers-1");
+        let read_as = |schema| Saved::<u32>::read_as("numbers", schema, lines.iter().map(String::as_str), |_| Ok(0));
+        assert!(read_as(type_name::<u32>()).is_ok());
+        assert_eq!(read_as("v2").unwrap_err(), SavedError::OtherSchema { is: "u32".into(), wanted: "v2".into() });
     }
 
     #[test]

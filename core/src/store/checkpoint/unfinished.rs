@@ -52,8 +52,7 @@ pub struct Unfinished<O> {
     ended: Absent<O>,
     /// What the consumers that are not added yet will start with.
     not_added: Absent<O>,
-    /// The position of the first list.
-    first_list: Option<u64>,
+    has_listed: bool,
     /// The position of the current commit.
     position: u64,
     limit: usize,
@@ -90,11 +89,13 @@ struct Entry<O> {
     object: O,
     /// Another consumer is past that commit, and has no unfinished change of the key.
     is_finished_by_another: bool,
+    /// That was so before the consumer that has this entry was added. It may be the same consumer, added again.
+    was_finished_before_add: bool,
 }
 
 impl<O> Entry<O> {
     fn new(position: u64, key: Key, object: O) -> Self {
-        Entry { position, key, object, is_finished_by_another: false }
+        Entry { position, key, object, is_finished_by_another: false, was_finished_before_add: false }
     }
 }
 
@@ -174,7 +175,7 @@ impl<O: Clone> Unfinished<O> {
             panicked: VecDeque::new(),
             ended: Absent::new(seed),
             not_added: Absent::new(seed),
-            first_list: None,
+            has_listed: false,
             position: PRELOADED,
             limit: MIN_LIMIT,
             released: Vec::new(),
@@ -191,9 +192,7 @@ impl<O: Clone> Unfinished<O> {
     pub fn begin_commit(&mut self, is_list: bool, cached: usize) -> u64 {
         self.limit = self.limit.max(cached);
         self.position += 1;
-        if is_list {
-            self.first_list.get_or_insert(self.position);
-        }
+        self.has_listed |= is_list;
         self.position
     }
 
@@ -230,14 +229,16 @@ impl<O: Clone> Unfinished<O> {
 impl<O: Clone> Unfinished<O> {
     /// Adds a consumer, which has not finished with the changes since the saved state.
     pub fn add(&mut self, id: ConsumerId, is_filtered: bool) {
-        let entries = self.not_added.entries.clone();
+        let mut entries = self.not_added.entries.clone();
+        for entry in &mut entries {
+            entry.was_finished_before_add = entry.is_finished_by_another;
+        }
         self.running.push(Consumer { id, is_filtered, entries, incomplete_until: None });
     }
 
-    /// The objects that are kept for a consumer. It always needs the changes of the downtime, which the first list shows.
+    /// The objects that are kept for a consumer. It needs each change that was unfinished when it was added.
     pub fn objects_of(&self, id: ConsumerId) -> EarlierObjects<O> {
-        let first_list = self.first_list.unwrap_or(u64::MAX);
-        EarlierObjects::split(self.entries_of(id), |entry| entry.is_finished_by_another && first_list < entry.position)
+        EarlierObjects::split(self.entries_of(id), |entry| entry.was_finished_before_add)
     }
 
     /// The keys of the objects that a consumer keeps from the commits up to `position`.
@@ -320,7 +321,7 @@ impl<O: Clone> Unfinished<O> {
         }
 
         // A run that has not listed yet saves the state that it has started from.
-        if self.first_list.is_some() {
+        if self.has_listed {
             self.not_added.restart(Interest::Nothing);
             self.released.extend(core::mem::take(&mut self.not_added.entries).into_iter().map(|entry| entry.object));
         } else {
@@ -433,11 +434,12 @@ mod tests {
         unfinished.add(ConsumerId(3), false);
         let replaced = commit(&mut unfinished, Replaced, "b");
         let watched = commit(&mut unfinished, Deleted, "b");
-        unfinished.advance(ConsumerId(3), watched, &|_| false);
+        unfinished.advance(ConsumerId(3), listed, &|_| false);
         unfinished.add(PLAIN, false);
+        unfinished.advance(ConsumerId(3), watched, &|_| false);
         let objects = unfinished.objects_of(PLAIN);
-        assert_eq!(objects.needed, [0, listed]);
-        assert_eq!(objects.finished_by_another, [replaced]);
+        assert_eq!(objects.finished_by_another, [0, listed]);
+        assert_eq!(objects.needed, [replaced], "it was unfinished when the consumer was added");
 
         unfinished.advance(PLAIN, watched, &|_| false);
         assert!(unfinished.save(NOW).needed.is_empty());

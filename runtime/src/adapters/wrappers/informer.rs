@@ -339,8 +339,7 @@ macro_rules! informer_methods {
                 /// Keep the previous state after any of these.
                 ///
                 /// - [`Error::NotSaved`], with the handlers that are behind, after `timeout`.
-                /// - [`Error::InvalidSpec`] if the spec has no [`schema`](crate::InformerSpec::schema), and where
-                ///   [`saved`](InformerHandle::saved) returns `None`.
+                /// - [`Error::InvalidSpec`] where [`saved`](InformerHandle::saved) returns `None`.
                 /// - Those of [`synced`](Self::synced), and [`Error::Stopped`] after a stop.
                 #[doc(alias = "checkpoint")]
                 pub $($async)? fn save(&self, timeout: Duration) -> Result<Saved<T>, Error> {

@@ -123,6 +123,8 @@ impl KeptObjects {
 
     /// Keeps objects for a new handler, even before it is attached.
     pub(crate) fn add(&self, handler: &Arc<HandlerShared>, own_queue: Option<OwnQueue>) {
+        // What the new handler starts with depends on what the others have finished by now.
+        self.sweep();
         let mut state = self.0.lock();
         state.unfinished.add(id_of(handler), handler.is_filtered);
         state.consumers.push(Consumer { handler: Arc::clone(handler), own_queue });

@@ -32,7 +32,6 @@ fn load<T: Send + Sync + 'static>(mut saved: Saved<T>, store: &SharedStore<T>, k
 }
 
 fn push_history<T: 'static>(channel: &Channel<T>, store: &SharedStore<T>, kept: &KeptObjects) {
-    kept.sweep();
     let earlier = kept.of_handler(&channel.shared);
     channel.push_history(store.inspect(|store| history(earlier, store, channel.shared.is_filtered)));
 }

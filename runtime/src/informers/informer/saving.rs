@@ -4,6 +4,7 @@ use super::handle::InformerHandle;
 use super::state::InformerState;
 use crate::base::error::Error;
 use crate::base::observe::Observed;
+use crate::base::sync::atomic::Ordering;
 use informer_core::__private::saved::with_earlier;
 use informer_core::Version;
 use informer_core::store::Snapshot;
@@ -31,16 +32,11 @@ impl<T: Send + Sync + 'static> InformerHandle<T> {
     /// The informer keeps at most 10,000 objects, or as many as the cache has had, for each running consumer, for all that
     /// have ended, and for all panics. If that limit has dropped one, the next save logs a warning.
     ///
-    /// # Panics
-    ///
-    /// If the spec has no [`schema`](super::InformerSpec::schema).
-    #[track_caller]
+    /// It keeps none unless it has a [`schema`](super::InformerSpec::schema) or is preloaded. The state then has only the
+    /// cached objects, and the first save logs a warning.
     pub fn saved(&self) -> Option<Saved<T>> {
         if self.0.is_partitioned() {
             return None;
-        }
-        if let Err(error) = self.0.check_saving() {
-            panic!("{error}");
         }
         let saved = self.current_state()?;
         // A commit is recorded before it is visible, so the position that is read next includes this state.
@@ -62,7 +58,10 @@ impl<T: Send + Sync + 'static> InformerHandle<T> {
     /// Completes a state with the deleted objects that a consumer has not finished with. The state has no commit after
     /// `position`.
     pub(crate) fn add_kept_objects(&self, saved: Saved<T>, position: u64) -> Saved<T> {
-        let Some(kept) = &self.0.kept else { return saved };
+        let Some(kept) = &self.0.kept else {
+            self.0.warn_of_missing_schema();
+            return saved;
+        };
         let earlier = kept.for_saving(position);
         if let Some(handler) = &earlier.incomplete_for {
             self.0.shared.observe(&Observed::SavedAhead { subject: &self.0.status.subject, handler });
@@ -72,17 +71,24 @@ impl<T: Send + Sync + 'static> InformerHandle<T> {
 }
 
 impl InformerState {
-    /// Fails if the informer cannot be saved. A manually populated one needs no kept objects, because it cannot be preloaded.
+    /// Fails if the informer cannot be saved.
     pub(crate) fn check_saving(&self) -> Result<(), Error> {
-        let problem = if self.is_partitioned() {
-            "it watches several namespaces or a shard"
-        } else if self.kept.is_none() && !self.status.is_manual {
-            "its spec has no schema, so it does not keep the deletions that its handlers have not finished; call \
-             schema(name) on the InformerSpec"
-        } else {
-            return Ok(());
-        };
-        Err(Error::InvalidSpec(format!("cannot save {}: {problem}", self.status.subject)))
+        if self.is_partitioned() {
+            let subject = &self.status.subject;
+            return Err(Error::InvalidSpec(format!("cannot save {subject}: it watches several namespaces or a shard")));
+        }
+        Ok(())
+    }
+
+    /// Warns at the first save without kept objects. A manually populated informer needs none, because it cannot be preloaded.
+    fn warn_of_missing_schema(&self) {
+        if !self.status.is_manual && !self.has_warned_of_schema.swap(true, Ordering::Relaxed) {
+            self.shared.observe(&Observed::Ignored(&format!(
+                "{}: the saved state lacks any deletion that a handler has not finished; call schema(name) on the \
+                 InformerSpec to keep those",
+                self.status.subject
+            )));
+        }
     }
 
     /// The position of the last commit, as the kept objects count. 0 without those.

@@ -77,9 +77,10 @@ impl<'a> SaveEarlierReport<'a> {
     /// | the parent is leaving, and the fields predate an edit | `InMemory` |
     /// | the failure is not a rejection | none: the run fails |
     /// | the parent is leaving, and the fields are invalid | `InMemory` |
-    /// | the parent is leaving, or the failure is a missing permission | none: the run fails |
-    /// | the fields predate an edit | `Nowhere` |
+    /// | the parent is leaving | none: the run fails |
+    /// | the fields are invalid, and predate an edit | `Nowhere` |
     /// | the fields are invalid, and the parent has no generation | `InMemory` |
+    /// | the fields predate an edit, and the failure is not a missing permission | `InMemory` |
     /// | any other | none: the run fails |
     ///
     /// [`SaveHistory`](super::unsaved_report::SaveHistory) defines *invalid* and *predate an edit*.
@@ -92,14 +93,17 @@ impl<'a> SaveEarlierReport<'a> {
             let may_go_on = history.predates_edit || (is_rejected && history.is_invalid);
             return if may_go_on { Ok(Saved::InMemory) } else { Err(failure) };
         }
-        // If the CRD requires a field, a status without the fields is rejected too, so they may be invalid without that
-        // being known. But no edit cures a missing permission.
-        let may_be_invalid = is_rejected && (history.is_invalid || !failure.is_forbidden());
-        if !may_be_invalid {
-            Err(failure)
-        } else if history.predates_edit {
+        if !is_rejected {
+            return Err(failure);
+        }
+        if !history.is_invalid {
+            // Every status is rejected, so the fields may be valid, and must not be discarded. But if the CRD requires
+            // one of them, only the reconciler can correct it, after an edit. No edit cures a missing permission.
+            return if history.predates_edit && !failure.is_forbidden() { Ok(Saved::InMemory) } else { Err(failure) };
+        }
+        if history.predates_edit {
             Ok(Saved::Nowhere)
-        } else if history.is_invalid && machine.parent.generation.is_none() {
+        } else if machine.parent.generation.is_none() {
             // No edit of a Service can be recognized, so only the reconciler can replace the value.
             Ok(Saved::InMemory)
         } else {

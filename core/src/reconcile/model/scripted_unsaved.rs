@@ -46,7 +46,7 @@ fn refusing(pattern: &str, refusal: Value) -> World {
 
 #[test]
 fn reconciler_does_not_go_on_from_a_rejected_field() {
-    for (pattern, refusal) in [(r#""phase":1"#, invalid()), (STATUS, invalid()), (STATUS, forbidden())] {
+    for (pattern, refusal) in [(r#""phase":1"#, invalid()), (STATUS, forbidden())] {
         let mut world = refusing(pattern, refusal);
         world.run_again();
         world.happen(Edit, 0);
@@ -69,6 +69,21 @@ fn edit_discards_a_rejected_field_as_ready_advises() {
     world.tamper(&world.setup.app(0).parent(), json!({"spec": {"phases": 0}}));
     world.run_again();
     assert!(world.is_ready(0) && world.parent(0)["status"]["phase"].is_null());
+}
+
+#[test]
+fn edit_keeps_a_field_while_every_status_is_rejected() {
+    let mut world = refusing(STATUS, invalid());
+    world.run_again();
+    assert_eq!(world.count_requests(r#""phase":2"#), 0);
+
+    // The reconciler does not report the field again.
+    world.tamper(&world.setup.app(0).parent(), json!({"spec": {"phases": 0}}));
+    world.run_again();
+    world.end_rejections();
+    world.run_again();
+    assert!(world.is_ready(0));
+    assert_eq!(world.parent(0)["status"]["phase"], 1);
 }
 
 #[test]

@@ -91,7 +91,7 @@ pub use parent::Parent;
 pub use refusal::Refusal;
 pub(crate) use restore::restoration;
 pub(crate) use retention::{
-    Retention, is_workload, may_name, mentioned_secrets, mentions, names, required_secrets, requires,
+    Retention, is_workload, may_name, mentioned_secrets, mentions, names_configuration, required_secrets, requires,
 };
 pub(crate) use rival::Rival;
 pub(crate) use selector::pod_selector;

@@ -97,21 +97,39 @@ fn secret_names(workload: &Value, counts: fn(&Value) -> bool) -> Vec<String> {
     found
 }
 
-/// True if any string in the spec of a custom resource is `name` or ends in `/name`. Some kinds have their settings
-/// beside `spec`, so only the type, the metadata and the status are left out.
-pub(crate) fn names(custom: &Value, name: &str) -> bool {
-    fn has_name(value: &Value, name: &str) -> bool {
-        text(value).rsplit('/').next() == Some(name)
-            || items(value).iter().any(|item| has_name(item, name))
-            || members(value).any(|(_, member)| has_name(member, name))
-    }
-    let is_setting = |member: &str| !matches!(member, "apiVersion" | "kind" | "metadata" | "status");
-    members(custom).any(|(member, value)| is_setting(member) && has_name(value, name))
+/// True if a string in the spec of a custom resource may refer to the ConfigMap, Secret or ServiceAccount `name`.
+pub(crate) fn names_configuration(custom: &Value, name: &str) -> bool {
+    names(custom, name, is_about_something_else)
 }
 
-/// Like [`names`], for a cached object. If that has no spec, the cache may have dropped it.
+/// True if any string in the spec of a cached custom resource is `name`. If it has no spec, the cache may have dropped it.
 pub(crate) fn may_name(custom: &Value, name: &str) -> bool {
-    custom["spec"].is_null() || names(custom, name)
+    custom["spec"].is_null() || names(custom, name, |_, _| false)
+}
+
+/// True if a string is `name` or ends in `/name`, outside the members for which `skips(holder, member)` is true. Some
+/// kinds have their settings beside `spec`, so only the type, the metadata and the status are left out.
+fn names(custom: &Value, name: &str, skips: fn(&Value, &str) -> bool) -> bool {
+    fn has_name(value: &Value, name: &str, skips: fn(&Value, &str) -> bool) -> bool {
+        text(value).rsplit('/').next() == Some(name)
+            || items(value).iter().any(|item| has_name(item, name, skips))
+            || members(value).any(|(member, inner)| !skips(value, member) && has_name(inner, name, skips))
+    }
+    let is_setting = |member: &str| !matches!(member, "apiVersion" | "kind" | "metadata" | "status");
+    members(custom).any(|(member, value)| is_setting(member) && has_name(value, name, skips))
+}
+
+/// True for labels, and for the name in a reference to a Service or a workload. Those often have the parent's name, as
+/// an unused Secret does. Any other `selector` may be one of a Secret's key.
+fn is_about_something_else(holder: &Value, member: &str) -> bool {
+    match member {
+        "name" => matches!(text(&holder["kind"]), "Service" | "Deployment" | "StatefulSet" | "DaemonSet"),
+        "labels" | "matchLabels" | "podLabels" => {
+            holder[member].as_object().is_some_and(|labels| labels.values().all(Value::is_string))
+        }
+        "matchExpressions" => true,
+        _ => false,
+    }
 }
 
 /// The members of a Pod's spec that refer to an object of this kind.
@@ -147,6 +165,27 @@ fn refers(value: &Value, holders: &[&str], counts: &mut dyn FnMut(&Value) -> boo
 mod tests {
     use super::*;
     use serde_json::json;
+
+    #[test]
+    fn custom_resource_names_no_configuration_in_labels_or_references_to_other_kinds() {
+        let expression = json!({"key": "app", "operator": "In", "values": ["web"]});
+        for (spec, expected) in [
+            (json!({"selector": {"matchLabels": {"app": "web"}, "matchExpressions": [expression]}}), false),
+            (json!({"template": {"metadata": {"labels": {"app": "web"}}}}), false),
+            (json!({"rules": [{"backendRefs": [{"kind": "Service", "name": "web"}]}]}), false),
+            (json!({"targetRef": {"kind": "Deployment", "name": "web"}}), false),
+            (json!({"certificateRefs": [{"kind": "Secret", "name": "web"}]}), true),
+            (json!({"backend": {"kind": "Service", "name": "db", "login": "web"}}), true),
+            (json!({"auth": {"kind": "Basic", "name": "web"}}), true),
+            (json!({"selector": {"name": "web", "key": "password"}}), true),
+            (json!({"labels": {"from": {"name": "web"}}}), true),
+            (json!({"users": [{"login": "shop/web"}]}), true),
+        ] {
+            let custom = json!({"spec": spec});
+            assert_eq!(names_configuration(&custom, "web"), expected, "{spec}");
+            assert!(may_name(&custom, "web"), "{spec}");
+        }
+    }
 
     #[test]
     fn workload_requires_what_its_pods_refer_to_unless_that_is_optional() {

@@ -137,7 +137,8 @@ fn secret_stays_while_a_custom_child_has_its_name_in_its_spec() {
     for is_applied in [true, false] {
         let [used, unused] = ["used", "sql"].map(secret);
         let id = Id::new(Kind::Database, HOME, "sql");
-        let database = Call::Apply(Child::new(id.with(json!({"spec": {"users": [{"login": "used"}]}}))).keep());
+        let spec = json!({"users": [{"login": "used"}], "selector": {"matchLabels": {"app": "sql"}}});
+        let database = Call::Apply(Child::new(id.with(json!({"spec": spec}))).keep());
         let mut world = World::new(0, scripted());
         world.play([apply(&used), apply(&unused), database.clone()]);
         world.tamper(&id, json!({"status": {"conditions": [{"type": "Ready", "status": "True"}]}}));

@@ -5,7 +5,7 @@
 
 use super::candidate::{Candidates, PruneAction};
 use super::classify::{is_replaceable_configuration, may_use};
-use crate::operator::children::{ApplyRequest, is_built_in_group, is_workload, names, requires};
+use crate::operator::children::{ApplyRequest, is_built_in_group, is_workload, names_configuration, requires};
 use crate::operator::view::{PodView, WorkloadView, condition, metadata};
 use crate::reconcile::children::ObjectId;
 use crate::reconcile::machine::StepResult;
@@ -50,7 +50,7 @@ impl StayingWorkload {
 
         if !is_required {
             // A built-in kind has only its reference fields, because an unused Secret often has its Deployment's name.
-            if is_custom && names(&self.object, name) { Dependence::Tolerated } else { Dependence::None }
+            if is_custom && names_configuration(&self.object, name) { Dependence::Tolerated } else { Dependence::None }
         } else if self.wanted.is_some() {
             // Configuration waits for a wanted Job to be ready, and then that has ended.
             if is_job { Dependence::None } else { Dependence::Mistaken }

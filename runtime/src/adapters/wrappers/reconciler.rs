@@ -261,8 +261,9 @@ macro_rules! __reconciler {
                 ///   optional. Examples are a Pod behind a StatefulSet's `partition`, and a Pod of a CronJob's running
                 ///   Job.
                 /// - A child that holds data is left over, because that data may need it.
-                /// - A custom child has its name anywhere in its spec. Or an unfinished Job, or a workload that is scaled to
-                ///   zero, requires it and is no longer applied. The parent can still be ready, and a rollout does not wait.
+                /// - A custom child has its name in its spec, other than as a label or beside the `kind` of a Service or a
+                ///   workload. Or an unfinished Job, or a workload that is scaled to zero, requires it and is no longer
+                ///   applied. The parent can still be ready, and a rollout does not wait.
                 /// - Any other workload's current template still requires it. Waiting cannot help, so `Ready` is false with
                 ///   `LeftoverChild`. Apply the child again, or correct the template.
                 ///

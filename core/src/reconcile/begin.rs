@@ -129,11 +129,11 @@ impl<'a> Begin<'a> {
             // After a restart, a child without a status would otherwise not be ready until it is applied.
             return machine.read_schemas(|_, kind| !kind.is_absent(), State::ReadingSchemas);
         }
+        machine.memory.created.observe(machine.parent);
         if is_left_to_other(machine, self.cached) {
             return leave_to_other_installation(machine, self.cached);
         }
 
-        machine.memory.created.observe(machine.parent);
         if self.may_need_cleanup(machine) && !machine.run.is_plan() {
             if let Some(since) = machine.run.waiting_since {
                 machine.memory.cleanup_time().left_queue(machine.clocks.now, since);

@@ -150,6 +150,35 @@ fn parent_that_moves_to_an_installation_with_another_name_loses_its_old_children
 }
 
 #[test]
+fn teardown_after_a_move_does_not_forget_a_lost_password() {
+    let site = Site::simulated();
+    let blue = with_lease(&site, "a").controller(|dbs: Controller<Db>| {
+        let members = dbs.manages_kind::<Secret>().manages_kind::<Service>().only(|db| db.spec["class"] == "a");
+        let reconciler = members.reconcile(|db, cx| async move {
+            let password = json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "password"}});
+            cx.apply_child(&db, Child::new(password).create_only()).await?;
+            cx.apply_child(&db, service("a-db")).await?;
+            Ok(End::complete())
+        });
+        reconciler.finalizer(FINALIZER, |_, _| async { Ok(End::complete()) })
+    });
+    let running = site.run(&blue);
+    site.create("db", json!({"class": "a"}));
+    site.await_ready("db", "True Ready");
+    running.stop().unwrap();
+    site.cluster.delete("secrets", &site.key("password")).unwrap();
+    let _green = install_named(&site, "b", &Cleanups::default());
+    site.edit("db", json!({"class": "b"}));
+    until("the takeover", || site.get("services", "b-db").is_object());
+
+    let running = site.run(&blue);
+    until("the teardown", || site.get("services", "a-db").is_null());
+    settle(&site, &[&running]);
+    let annotations = site.get("dbs", "db")["metadata"]["annotations"].to_string();
+    assert!(annotations.contains("Secret/password"), "{annotations}");
+}
+
+#[test]
 fn sharded_installations_without_a_finalizer_keep_their_children() {
     let site = Site::simulated();
     let [blue, green] = ["a", "b"].map(|class| {

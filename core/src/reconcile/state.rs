@@ -21,6 +21,7 @@ use crate::operator::status::StatusReport;
 use crate::time::Time;
 use alloc::format;
 use alloc::string::{String, ToString};
+use alloc::sync::Weak;
 use alloc::vec::Vec;
 use core::mem;
 
@@ -50,8 +51,10 @@ pub struct Reconcile {
 
     /// What the user's function has returned.
     returned: Option<End>,
-    /// A task still held the context when the reconciler returned.
-    has_left_task: bool,
+    /// Each clone of the reconciler's context holds a strong reference.
+    contexts: Weak<()>,
+    /// A task has made a call about children after the reconciler returned.
+    has_late_call: bool,
     /// The reconcile is over, although a task that it has left behind may still make calls.
     has_ended: bool,
 
@@ -70,11 +73,13 @@ impl Reconcile {
 
     /// Counts a call that has to succeed before anything is pruned, even if it never takes a step.
     pub fn announce_call(&mut self) {
+        self.record_if_late();
         self.calls.announce();
     }
 
     /// Implements `cx.skip_child`.
     pub fn skip_child(&mut self, caches: Option<&dyn Caches>, resource: &Resource, key: &Key) -> Result<(), Failure> {
+        self.record_if_late();
         let Err(why) = child_to_skip(caches, resource, key).and_then(|id| self.children.skip(id)) else {
             return Ok(());
         };
@@ -125,9 +130,13 @@ impl Reconcile {
         self.returned = Some(end);
     }
 
-    /// The reconciler has returned, but something still holds its context, and so may yet apply a child.
-    pub fn leave_task(&mut self) {
-        self.has_left_task = true;
+    /// Lets pruning find out whether a task still holds the reconciler's context, and so may yet apply a child.
+    pub fn track_contexts(&mut self, contexts: Weak<()>) {
+        self.contexts = contexts;
+    }
+
+    fn record_if_late(&mut self) {
+        self.has_late_call |= self.returned.is_some() && matches!(self.task, Task::Reconcile);
     }
 
     /// Ends the reconcile. Its key can then run again.
@@ -181,8 +190,9 @@ impl Reconcile {
         self.returned.as_ref()
     }
 
+    /// True if a task holds the context of the reconciler that has returned, or has made a call with it since then.
     pub(super) fn has_left_task(&self) -> bool {
-        self.has_left_task
+        self.has_late_call || self.contexts.strong_count() > 0
     }
 
     pub(super) fn has_ended(&self) -> bool {

@@ -10,6 +10,7 @@ async fn reconcile(db: Obj<Db>, cx: Context<Db>) -> Result<End, ReconcileError> 
     match db.spec["task"].as_str() {
         Some("context") => drop(tokio::spawn(hold(cx.clone()))),
         Some("client") => drop(tokio::spawn(hold((cx.client(), cx.events())))),
+        Some("aborted") => tokio::spawn(hold(cx.clone())).abort(),
         Some("awaited") => {
             let cx = cx.clone();
             tokio::spawn(async move { cx.attempt() }).await?;
@@ -25,7 +26,7 @@ async fn hold<T>(_held: T) {
 
 fn assert_only_a_held_context_stops_the_pruning(site: &Site) {
     let _running = site.run(&site.operator().controller(|dbs| declare(dbs).reconcile(reconcile)));
-    for task in ["client", "awaited", "context"] {
+    for task in ["client", "awaited", "aborted", "context"] {
         site.create("db", json!({"extra": true, "task": task}));
         site.await_ready("db", "True Ready");
         site.create("db", json!({"extra": false, "task": task}));

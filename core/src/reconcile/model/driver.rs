@@ -16,6 +16,7 @@ use crate::reconcile::{ApplyChild, Begin, Cached, Conclude, Failure, FollowUp, F
 use crate::reconcile::{ParentMemory, Procedure, Reconcile, Request, Response, ShareFields, Step, Sweep, Traffic};
 use alloc::collections::BTreeSet;
 use alloc::rc::Rc;
+use alloc::sync::Arc;
 use core::cell::{Cell, RefCell};
 use core::future::poll_fn;
 use core::task::Poll;
@@ -28,6 +29,8 @@ pub(super) struct Run {
     pub(super) memory: Rc<RefCell<ParentMemory>>,
     pub(super) cached: Obj<DynamicObject>,
     pub(super) reconcile: RefCell<Reconcile>,
+    /// Stands for the context in a task that the reconciler leaves.
+    pub(super) left_context: Arc<()>,
     pub(super) traffic: RefCell<Traffic>,
     /// The response to the last write to the parent, until it has replaced one read.
     pub(super) parent_response: Cell<Option<Rc<Value>>>,

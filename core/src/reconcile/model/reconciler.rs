@@ -17,6 +17,7 @@ use crate::object::Key;
 use crate::operator::children::Child;
 use crate::reconcile::{Cached, Caches, Failure, Prune};
 use crate::time::Duration;
+use alloc::sync::Arc;
 use core::future::poll_fn;
 use core::pin::pin;
 use core::task::Poll;
@@ -121,7 +122,7 @@ impl Reconciler {
             match call {
                 Call::Apply(child) => self.apply(cx, child.clone()).await?,
                 Call::Skip(id) => skip(cx, id)?,
-                Call::Late(_) => cx.run.reconcile.borrow_mut().leave_task(),
+                Call::Late(_) => cx.run.reconcile.borrow_mut().track_contexts(Arc::downgrade(&cx.run.left_context)),
             }
         }
         Ok(())

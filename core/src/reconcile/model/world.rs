@@ -380,6 +380,7 @@ impl World {
             memory: self.leader.memory(key),
             cached,
             reconcile: RefCell::new(Reconcile::new(Some(&*self.leader.informers), false)),
+            left_context: Default::default(),
             traffic: RefCell::default(),
             parent_response: Default::default(),
             outbox: RefCell::default(),

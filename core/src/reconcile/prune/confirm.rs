@@ -20,7 +20,8 @@ pub(super) fn check_same_kinds(machine: &Machine<'_>) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Fails if the reconciler has left a task that can still apply a child. A task that is about to end costs one retry.
+/// Fails if the reconciler has left a task that may want a child. Call it after a request, which gives the executor the
+/// time to drop an aborted task.
 fn check_no_task(machine: &Machine<'_>) -> Result<(), Failure> {
     if machine.run.has_left_task() {
         let why = "a task still holds the reconciler's context; await the task, or give it only what it needs, \

@@ -127,9 +127,9 @@ impl<T: Object + Serialize> Functions<T> {
         match (begun.function, &self.cleanup) {
             (Function::Reconciler, _) => {
                 let clones = Arc::new(());
-                let scope = cx.scope.clone().expect("a controller's context has a scope");
-                let cx = Context { clones: Some(Arc::clone(&clones)), ..cx };
-                detect_left_task((self.reconciler)(parent, cx), clones, scope)
+                let scope = cx.scope.as_ref().expect("a controller's context has a scope");
+                scope.run.machine.lock().track_contexts(Arc::downgrade(&clones));
+                (self.reconciler)(parent, Context { clones: Some(clones), ..cx })
             }
             (Function::Cleanup, Some(cleanup)) => cleanup(parent, cx),
             (Function::Cleanup, None) => failed(Error::Context("the finalizer has no cleanup".into())),
@@ -142,17 +142,6 @@ impl<T: Object + Serialize> Functions<T> {
             Err(error) => Err(Error::Context(cannot_decode(&error))),
         }
     }
-}
-
-/// Runs `reconciler`, and then records whether a clone of its context outlives it.
-fn detect_left_task(reconciler: UserFuture<End>, clones: Arc<()>, scope: Arc<ReconcileScope>) -> UserFuture<End> {
-    Box::pin(async move {
-        let end = reconciler.await?;
-        if Arc::strong_count(&clones) > 1 {
-            scope.run.machine.lock().leave_task();
-        }
-        Ok(end)
-    })
 }
 
 /// Registers the [`ActiveRun`], so that the controller concludes this reconcile however its function ends.

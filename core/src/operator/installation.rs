@@ -11,17 +11,17 @@
 //! which the installation's replicas compete, or of their group of shards. Without either, it has their namespace. All
 //! replicas, shards and releases of an installation agree on that. A value of an unknown format is another installation's.
 //!
-//! Installations with different names still share their finalizer. So a controller with one writes the same value to
-//! `informer-note-finalizer-HASH`, with the hash of the finalizer. Either annotation can name another installation.
+//! Only a controller with children has that annotation. One with a finalizer writes the same value to
+//! `informer-note-finalizer-HASH`, with the hash of the finalizer, because installations can share either name without the
+//! other. Either annotation can name another installation.
 //!
 //! The record is written before the finalizer and the first child. It stays on a former member.
 
 use super::children::NOTE_PREFIX;
 use super::json::hash;
 use crate::time::{Duration, Time};
+use alloc::format;
 use alloc::string::String;
-use alloc::vec::Vec;
-use alloc::{format, vec};
 use serde_json::json;
 
 /// Two installations that both select a parent take it from each other, and each write runs the other again.
@@ -30,8 +30,10 @@ const WRITE_PERIOD: Duration = Duration::from_secs(60);
 
 /// The installation that a controller is part of.
 pub struct Installation {
-    /// The names of the annotations. They start like the notes about children, so they are no input of the reconciler.
-    pub(crate) annotations: Vec<String>,
+    /// The name of the annotation for the children.
+    children: Option<String>,
+    /// The name of the annotation for the finalizer.
+    finalizer: Option<String>,
     /// Their value on the parents of this installation.
     pub(crate) record: String,
     /// The client acts as the installation's account, and so has its namespace even in a plan on another machine.
@@ -39,22 +41,31 @@ pub struct Installation {
 }
 
 impl Installation {
-    /// `name` is the key of its Lease or of its group of shards, or else its namespace.
-    pub fn new(name: &str, manager: &str, finalizer: Option<&str>, is_impersonated: bool) -> Self {
-        let mut annotations = vec![format!("{NOTE_PREFIX}installation-{:016x}", hash(&json!(manager)))];
-        annotations.extend(finalizer.map(|name| format!("{NOTE_PREFIX}finalizer-{:016x}", hash(&json!(name)))));
-        Installation { annotations, record: format!("1 {name}"), is_impersonated }
+    /// `name` is the key of its Lease or of its group of shards, or else its namespace. `manager` is the field manager of
+    /// the children, if the controller has any.
+    pub fn new(name: &str, manager: Option<&str>, finalizer: Option<&str>, is_impersonated: bool) -> Self {
+        Installation {
+            children: manager.map(|name| format!("{NOTE_PREFIX}installation-{:016x}", hash(&json!(name)))),
+            finalizer: finalizer.map(|name| format!("{NOTE_PREFIX}finalizer-{:016x}", hash(&json!(name)))),
+            record: format!("1 {name}"),
+            is_impersonated,
+        }
+    }
+
+    /// The names of the annotations. They start like the notes about children, so they are no input of the reconciler.
+    pub(crate) fn annotations(&self) -> impl Iterator<Item = &str> {
+        self.children.iter().chain(&self.finalizer).map(String::as_str)
     }
 
     /// The name of another installation that a parent records. `annotation` reads one of that parent's.
     pub(crate) fn other<'a>(&self, annotation: impl Fn(&str) -> Option<&'a str>) -> Option<&'a str> {
-        let record = self.annotations.iter().filter_map(|name| annotation(name)).find(|it| *it != self.record)?;
+        let record = self.annotations().filter_map(annotation).find(|it| *it != self.record)?;
         Some(record.strip_prefix("1 ").unwrap_or(record))
     }
 
     /// True if a parent records that the children with this field manager are this installation's.
     pub(crate) fn owns_children<'a>(&self, annotation: impl Fn(&str) -> Option<&'a str>) -> bool {
-        annotation(&self.annotations[0]) == Some(&self.record)
+        self.children.as_deref().and_then(annotation) == Some(&self.record)
     }
 }
 
@@ -88,9 +99,9 @@ mod tests {
 
     #[test]
     fn record_keeps_its_format_and_is_no_note_about_a_child() {
-        let installation = Installation::new("ops/site-operator", "site-operator", Some("site-operator"), false);
+        let installation = Installation::new("ops/site-operator", Some("site-operator"), Some("site-operator"), false);
         let names = ["informer-note-installation-f31a3300e614b159", "informer-note-finalizer-f31a3300e614b159"];
-        assert_eq!(installation.annotations, names);
+        assert!(installation.annotations().eq(names));
         assert_eq!(installation.record, "1 ops/site-operator");
         let others =
             [None, Some("1 ops/site-operator"), Some("1 dev/a"), Some("2 x")].map(|it| installation.other(|_| it));

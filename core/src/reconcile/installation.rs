@@ -62,7 +62,7 @@ pub(super) fn obeyed_installation<'a>(machine: &Machine<'a>) -> Option<&'a Insta
 pub(super) fn recording(machine: &mut Machine<'_>, parent: &dyn Cached) -> Option<Request> {
     let rules = machine.rules;
     let ours = rules.installation.as_ref().filter(|_| !machine.run.is_plan())?;
-    if ours.annotations.iter().all(|name| parent.annotation(name) == Some(&ours.record)) {
+    if ours.annotations().all(|name| parent.annotation(name) == Some(&ours.record)) {
         return None;
     }
     if let Err(delay) = machine.memory.record_writes.get_or_insert_default().admit(machine.clocks.now) {
@@ -72,7 +72,7 @@ pub(super) fn recording(machine: &mut Machine<'_>, parent: &dyn Cached) -> Optio
     }
     // The version shows that the parent is still selected.
     let (_, version) = parent.identity();
-    let annotations = Value::from_iter(ours.annotations.iter().map(|name| (name, ours.record.as_str())));
+    let annotations = Value::from_iter(ours.annotations().map(|name| (name, ours.record.as_str())));
     let metadata = json!({"resourceVersion": version.as_str(), "annotations": annotations});
     Some(Request::PatchParent(json!({"metadata": metadata})))
 }
@@ -88,7 +88,7 @@ pub(super) fn hanging_deletion(machine: &mut Machine<'_>, parent: &dyn Cached) -
     machine.run_after(DELETION_TIMEOUT);
     let deleted_for = metadata(&parent.to_json().ok()?).deleted().age(machine.clocks.unix.as_secs());
     (deleted_for >= DELETION_TIMEOUT.as_secs()).then(|| {
-        let assignments = Vec::from_iter(ours.annotations.iter().map(|name| format!("{name}={}", ShellWord(&ours.record))));
+        let assignments = Vec::from_iter(ours.annotations().map(|name| format!("{name}={}", ShellWord(&ours.record))));
         format!(
             "the finalizer {finalizer} waits for the installation {other}. If that was moved, renamed or removed, let this \
              one run the cleanup with `kubectl annotate --overwrite {} {}`",

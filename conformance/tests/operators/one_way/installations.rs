@@ -150,6 +150,34 @@ fn parent_that_moves_to_an_installation_with_another_name_loses_its_old_children
 }
 
 #[test]
+fn parent_that_moves_between_installations_without_children_loses_the_old_finalizer() {
+    let site = Site::simulated();
+    let cleanups = Cleanups::default();
+    let install = |class: &'static str| {
+        let cleanups = cleanups.clone();
+        site.run(&with_lease(&site, class).controller(move |dbs: Controller<Db>| {
+            let cleanups = cleanups.clone();
+            let members = dbs.only(move |db| db.spec["class"] == class);
+            let reconciler = members.reconcile(|_, _| async { Ok(End::complete()) });
+            reconciler.finalizer(&format!("example.com/{class}"), move |db, _| {
+                cleanups.0.lock().unwrap().push(format!("{class}: {}", db.key().name()));
+                async { Ok(End::complete()) }
+            })
+        }))
+    };
+    let [blue, _green] = ["a", "b"].map(install);
+    site.create("db", json!({"class": "a"}));
+    site.await_ready("db", "True Ready");
+    blue.stop().unwrap();
+    site.edit("db", json!({"class": "b"}));
+    site.await_ready("db", "True Ready");
+
+    let _blue = install("a");
+    until("the old finalizer to go", || site.get("dbs", "db")["metadata"]["finalizers"] == json!(["example.com/b"]));
+    assert_eq!(cleanups.all(), ["a: db"]);
+}
+
+#[test]
 fn teardown_after_a_move_does_not_forget_a_lost_password() {
     let site = Site::simulated();
     let blue = with_lease(&site, "a").controller(|dbs: Controller<Db>| {

@@ -429,13 +429,19 @@ impl Settings {
 
     /// The installation that the parents record. A factory without a manager is none.
     fn installation(&self, factory: &FactoryCore, rules: &Rules) -> Option<Installation> {
-        let manager = self.field_manager.as_ref().filter(|_| rules.policy.tears_down(!self.child_kinds.is_empty()))?;
+        let has_children = !self.child_kinds.is_empty();
+        let manager = self.field_manager.as_deref().filter(|_| rules.policy.tears_down(has_children))?;
         let config = factory.config();
         let name = match &rules.lease {
             Some(lease) => lease.as_str(),
             None => factory.supervisor.get().map(|_| config.namespace.as_str())?,
         };
-        Some(Installation::new(name, manager, rules.policy.finalizer.as_deref(), config.impersonation.is_some()))
+        Some(Installation::new(
+            name,
+            has_children.then_some(manager),
+            rules.policy.finalizer.as_deref(),
+            config.impersonation.is_some(),
+        ))
     }
 
     /// Moves the settings for children, status and tracked reads into an [`OperatorState`], if the controller needs one.

@@ -37,8 +37,11 @@ use serde_json::Value;
 /// The start of a reconcile that the library concludes. Its result is `None` if there is no function to call.
 pub struct Begin<'a> {
     cached: &'a dyn Cached,
-    /// The parent, once it was read or written.
+    /// The parent for the user's function, once it was read or has got the finalizer.
     newer: Option<Obj<DynamicObject>>,
+    /// The parent, if the last write has recorded the installation. The function does not get it, because it has not
+    /// passed through the informer's transform.
+    recorded: Option<Obj<DynamicObject>>,
     /// Why the earlier report of a leaving parent is not saved. It fails the run once the task is chosen, so that the
     /// deadline of a cleanup applies.
     unsaved: Option<Failure>,
@@ -49,7 +52,7 @@ pub struct Begin<'a> {
 pub struct Begun {
     /// The function.
     pub function: Function,
-    /// The parent, if it was read or written since it was taken from the cache.
+    /// The parent, if it was read or has got the finalizer since it was taken from the cache.
     pub newer: Option<Obj<DynamicObject>>,
 }
 
@@ -98,7 +101,7 @@ impl<'a> Begin<'a> {
             // A failed run has no rank. In the backlog, its retry could come after the first slot is given out.
             machine.notify(Notice::UrgentRetry);
         }
-        let mut begin = Begin { cached, newer: None, unsaved: None, state: State::Done };
+        let mut begin = Begin { cached, newer: None, recorded: None, unsaved: None, state: State::Done };
         begin.state = match SaveEarlierReport::start(machine, cached)? {
             Some(save) => State::SavingReport(save),
             None => begin.read_past_old_schema(machine)?,
@@ -108,7 +111,7 @@ impl<'a> Begin<'a> {
 
     /// Begins the reconcile of a parent that does not fit its type. No function can be called, but it gets a status.
     pub fn undecodable(machine: &mut Machine<'_>, stored: &'a dyn Cached) -> Self {
-        let mut begin = Begin { cached: stored, newer: None, unsaved: None, state: State::Done };
+        let mut begin = Begin { cached: stored, newer: None, recorded: None, unsaved: None, state: State::Done };
         begin.state = if machine.parent.is_terminating { begin.choose_task(machine) } else { rewrite_notes(machine) };
         begin
     }
@@ -223,7 +226,8 @@ impl<'a> Begin<'a> {
     }
 
     fn latest(&self, machine: &Machine<'_>) -> Result<Obj<DynamicObject>, Failure> {
-        self.newer.clone().map_or_else(|| to_object(machine, &self.cached.to_json()?), Ok)
+        let latest = self.recorded.as_ref().or(self.newer.as_ref());
+        latest.cloned().map_or_else(|| to_object(machine, &self.cached.to_json()?), Ok)
     }
 
     /// Chooses the user's function for the task, and its argument.
@@ -286,7 +290,7 @@ impl Procedure for Begin<'_> {
                         Err(failure) if failure.is_forbidden() || failure.is(ErrorClass::Rejected) => {
                             report_missing_record(machine, &failure);
                         }
-                        response => self.newer = Some(dynamic(&response?, &machine.rules.parents)?),
+                        response => self.recorded = Some(dynamic(&response?, &machine.rules.parents)?),
                     }
                     self.add_finalizer(machine, true)?
                 }
@@ -296,6 +300,7 @@ impl Procedure for Begin<'_> {
                         self.add_finalizer(machine, false)?
                     }
                     response => {
+                        self.recorded = None;
                         let newer = self.newer.insert(dynamic(&response?, &machine.rules.parents)?);
                         if has_note {
                             machine.run.latest_parent.written(newer.masked(ROLLOUT_FIELDS)?);

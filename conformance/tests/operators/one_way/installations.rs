@@ -271,12 +271,12 @@ fn installations_that_select_the_same_parent_stop_taking_it_from_each_other() {
 #[test]
 fn parent_that_cannot_be_annotated_is_reconciled_without_a_record() {
     let site = Site::simulated();
-    let first_annotations = Arc::new(OnceLock::new());
-    let seen = Arc::clone(&first_annotations);
+    let first_attempt = Arc::new(OnceLock::new());
+    let seen = Arc::clone(&first_attempt);
     let operator = site.operator().controller(move |dbs: Controller<Db>| {
         let seen = Arc::clone(&seen);
-        dbs.manages_kind::<Service>().only(|_| true).reconcile(move |db, _| {
-            seen.get_or_init(|| db.metadata().annotations().count());
+        dbs.manages_kind::<Service>().only(|_| true).reconcile(move |_, cx| {
+            seen.get_or_init(|| cx.attempt());
             async { Ok(End::complete()) }
         })
     });
@@ -285,7 +285,32 @@ fn parent_that_cannot_be_annotated_is_reconciled_without_a_record() {
     site.cluster.inject(Fault::fail(403).resource("dbs").name("a"));
     let _running = site.run(&operator);
     site.await_ready("a", "True Ready");
-    assert_eq!(first_annotations.get(), Some(&0));
+    assert_eq!(site.cluster.pending_faults(), 0);
+    assert_eq!(first_attempt.get(), Some(&1));
+}
+
+#[test]
+fn run_that_records_the_installation_gets_the_transformed_parent() {
+    let site = Site::simulated();
+    let normalized = || {
+        InformerSpec::<Db>::new().transform(|mut db| {
+            db.spec["size"] = "normal".into();
+            Ok(db)
+        })
+    };
+    let sizes = Arc::new(Mutex::new(Vec::new()));
+    let seen = Arc::clone(&sizes);
+    let _running = site.run(&site.operator().controller_with(normalized, move |dbs: Controller<Db>| {
+        let seen = Arc::clone(&seen);
+        dbs.manages_kind::<Service>().only(|_| true).reconcile(move |db, _| {
+            seen.lock().unwrap().push(db.spec["size"].clone());
+            async { Ok(End::complete()) }
+        })
+    }));
+    site.create("a", json!({"size": "raw"}));
+    site.await_ready("a", "True Ready");
+    assert_ne!(record(&site, "a").1, "");
+    assert_eq!(sizes.lock().unwrap()[0], "normal");
 }
 
 #[test]

@@ -4,7 +4,7 @@
 //!
 //! | They share | Harm | Unless |
 //! |---|---|---|
-//! | The field manager and a kind of children | Each prunes the other's children and shared fields. | |
+//! | The field manager and a kind of children | Each prunes the other's children and shared fields. | Each has its own informer, with a `filter`. |
 //! | The type of `Ready` | The last write wins. | Each has `only` or a `filter`. |
 //! | A finalizer | The first cleanup lets the parent go. | Each has a `filter`. |
 //!
@@ -36,7 +36,9 @@ pub struct Writer<'a> {
     /// The namespaces of the parents, where an empty name means all. There are none if the parents have another source
     /// than the API server.
     pub namespaces: Vec<String>,
-    /// The informer of the parents has a `filter`.
+    /// The address of the informer of the parents, which identifies it.
+    pub informer: *const (),
+    /// That informer has a `filter`.
     pub is_filtered: bool,
     /// The kinds of its children.
     pub children: Vec<&'a Resource>,
@@ -62,7 +64,8 @@ impl Writer<'_> {
     fn common_children(&self, other: &Writer<'_>) -> Option<String> {
         let kind = self.children.iter().find(|ours| other.children.iter().any(|it| is_same_resource(it, ours)))?;
         let manager = self.manager;
-        (manager == other.manager).then(|| {
+        let may_divide = self.is_filtered && other.is_filtered && self.informer != other.informer;
+        (manager == other.manager && !may_divide).then(|| {
             format!(
                 "and manage {kind} as the field manager {manager:?}, so each would prune the other's children; {RENAME}"
             )

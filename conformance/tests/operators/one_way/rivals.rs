@@ -22,6 +22,10 @@ fn labelled(selector: &'static str) -> impl Fn() -> InformerSpec<Db> + Send + Sy
     move || InformerSpec::new().labels(&selector.parse().unwrap())
 }
 
+fn named(name: &'static str) -> impl Fn() -> InformerSpec<Db> + Send + Sync {
+    move || InformerSpec::new().filter(move |db| db.name == name)
+}
+
 /// Why the manager from `create` does not start. One that starts is stopped at once, and gives an empty string.
 fn refusal_of(site: &Site, create: impl FnOnce(Client) -> Manager) -> String {
     let _entered = site.runtime.enter();
@@ -61,6 +65,7 @@ fn assert_conflicts_are_refused(site: &Site) {
         (first().controller(second), PRUNES),
         (first().controller(other_type), PRUNES),
         (first().controller_with(labelled("class=a"), second), PRUNES),
+        (first().controller_with(named("a"), second), PRUNES),
         (first().sharded(sharding("one"), InformerSpec::new, second), PRUNES),
         (shards("one").sharded(sharding("two"), InformerSpec::new, second), PRUNES),
         (first().controller(|dbs: Controller<Db>| dbs.reconcile(complete)), "overwrite the other's condition Ready"),
@@ -80,6 +85,16 @@ fn assert_conflicts_are_refused(site: &Site) {
         manager
     });
     assert!(by_hand.contains(PRUNES), "{by_hand}");
+
+    let one_filter = refusal_of(site, |client| {
+        let manager = Manager::new(client, ManagerOptions::new().handle_signals(false)).unwrap();
+        let dbs = manager.factory().informer_with(named("a")());
+        for dbs in [dbs.clone(), dbs] {
+            _ = with_map(Controller::new(dbs).field_manager("m"), "map").owns_status().start();
+        }
+        manager
+    });
+    assert!(one_filter.contains(PRUNES), "{one_filter}");
     assert!(site.get("configmaps", "a-first").is_null());
 }
 
@@ -104,6 +119,7 @@ fn controllers_that_cannot_harm_each_other_start() {
             .controller(|dbs: Controller<Db>| with_map(dbs.field_manager("b"), "b").condition_type("B")),
         site.operator().controller(first).controller(|dbs: Controller<Db>| dbs.reconcile(complete).without_status()),
         site.operator().controller_with(labelled("class=a"), first).controller_with(labelled("class!=a"), first),
+        site.operator().controller_with(named("a"), first).controller_with(named("b"), first),
         site.operator().controller(of_class("a")).controller(of_class("b")),
         everywhere.controller_with(in_namespace("a"), first).controller_with(in_namespace("b"), first),
     ] {

@@ -433,7 +433,8 @@ macro_rules! controller_methods {
                 /// The second [`Reconciler`](crate::Reconciler) of a factory panics when it starts, and a sharded one fails its
                 /// manager, if the two share any of these:
                 ///
-                /// - The field manager and a kind of children. Each would prune the other's.
+                /// - The field manager and a kind of children, unless each has its own informer with a `filter`. Each would
+                ///   prune the other's.
                 /// - The type of `Ready`, unless each has `only` or a `filter`.
                 /// - A finalizer, unless each has a `filter`.
                 ///

@@ -49,6 +49,7 @@ impl Contender {
             rules: &self.state.rules,
             parents: self.parents.scope(),
             namespaces: self.parents.needed_namespaces().unwrap_or_default(),
+            informer: Arc::as_ptr(&self.parents).cast(),
             is_filtered: matches!(*self.parents.status().demand.lock(), Demand::Filtered),
             children: self.state.kinds.iter().map(|kind| &kind.resource).collect(),
         }

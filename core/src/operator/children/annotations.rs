@@ -8,13 +8,15 @@
 //! | `informer-child-fields` | The child may be recreated | Hashes of its immutable fields |
 //! | `informer-child-parent` | The child outlives its parent | Where to find that parent |
 //! | `informer-child-lease` | Another installation has overwritten the child | The Lease of this installation |
+//! | `informer-child-stated-zero` | The child states `replicas: 0` | `1` |
 
 use super::desired::Desired;
 use super::former_parent::FormerParent;
 use super::immutable::ImmutableField;
-use super::marker::{FIELDS_ANNOTATION, LEASE_ANNOTATION, PARENT_ANNOTATION};
+use super::marker::{FIELDS_ANNOTATION, LEASE_ANNOTATION, PARENT_ANNOTATION, STATED_ZERO_ANNOTATION};
 use super::parent::Parent;
 use crate::object::Resource;
+use crate::operator::view::WorkloadView;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -41,8 +43,13 @@ impl Annotations<'_> {
     pub(super) fn add_to(self, object: &mut Value) {
         let parent = (!self.desired.has_owner()).then(|| FormerParent::record(self.parent, self.parent_resource));
         let lease = self.desired.named_lease().map(|lease| format!("1 {lease}"));
-        for (name, text) in [(FIELDS_ANNOTATION, self.fields()), (PARENT_ANNOTATION, parent), (LEASE_ANNOTATION, lease)]
-        {
+        let zero = WorkloadView(self.desired.stated()).is_scaled_to_zero().then(|| "1".into());
+        for (name, text) in [
+            (FIELDS_ANNOTATION, self.fields()),
+            (PARENT_ANNOTATION, parent),
+            (LEASE_ANNOTATION, lease),
+            (STATED_ZERO_ANNOTATION, zero),
+        ] {
             if let Some(text) = text {
                 object["metadata"]["annotations"][name] = text.into();
             }

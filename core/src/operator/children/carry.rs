@@ -37,7 +37,6 @@ impl Desired {
                 field.copy(&mut object, stored);
             }
         }
-        self.mark_carried_zero(&mut object);
         object
     }
 

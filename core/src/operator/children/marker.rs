@@ -9,12 +9,11 @@ pub(super) const ANNOTATION: &str = "informer-child";
 pub(super) const FIELDS_ANNOTATION: &str = "informer-child-fields";
 pub(super) const PARENT_ANNOTATION: &str = "informer-child-parent";
 pub(super) const LEASE_ANNOTATION: &str = "informer-child-lease";
-/// The child was created again with another client's count of zero. Its next update removes the annotation.
-pub(super) const CARRIED_ZERO_ANNOTATION: &str = "informer-child-carried-zero";
+pub(super) const STATED_ZERO_ANNOTATION: &str = "informer-child-stated-zero";
 
 /// The annotations that the library writes on a child.
 pub(in crate::operator) const OWN_ANNOTATIONS: [&str; 5] =
-    [ANNOTATION, FIELDS_ANNOTATION, PARENT_ANNOTATION, LEASE_ANNOTATION, CARRIED_ZERO_ANNOTATION];
+    [ANNOTATION, FIELDS_ANNOTATION, PARENT_ANNOTATION, LEASE_ANNOTATION, STATED_ZERO_ANNOTATION];
 
 /// The content hash of a create-only child, whose contents are never compared.
 pub(super) const CREATE_ONLY_HASH: u64 = 0;

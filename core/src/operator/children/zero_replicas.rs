@@ -4,7 +4,7 @@
 //! was paused would never resume. The zero of another client stays, because that client has stopped the workload.
 
 use super::desired::{Desired, REPLICAS};
-use super::marker::{CARRIED_ZERO_ANNOTATION, Marker};
+use super::marker::{Marker, STATED_ZERO_ANNOTATION};
 use super::release::Released;
 use crate::operator::fieldset::FieldSet;
 use crate::operator::view::{WorkloadView, metadata};
@@ -24,14 +24,8 @@ impl Desired {
         }
     }
 
-    /// Marks a new `object` whose zero is carried over. Its creation makes us the owner of that field too.
-    pub(super) fn mark_carried_zero(&self, object: &mut Value) {
-        if WorkloadView(object).is_scaled_to_zero() && !WorkloadView(self.initial()).is_scaled_to_zero() {
-            object["metadata"]["annotations"][CARRIED_ZERO_ANNOTATION] = "1".into();
-        }
-    }
-
-    /// True if we have stated the zero of `live`, and state it no more.
+    /// True if we have stated the zero of `live`, and state it no more. Owning the field does not show that, because we
+    /// also own another client's zero that was carried over to a new object.
     fn resumes(&self, live: &Value) -> bool {
         let owns_count = || {
             let ours = Marker::of(self.body()).and_then(|marker| metadata(live).apply_of(marker.manager));
@@ -39,7 +33,7 @@ impl Desired {
         };
         WorkloadView(live).is_scaled_to_zero()
             && !WorkloadView(self.initial()).is_scaled_to_zero()
-            && metadata(live).annotation(CARRIED_ZERO_ANNOTATION).is_none()
+            && metadata(live).annotation(STATED_ZERO_ANNOTATION).is_some()
             && owns_count()
     }
 }

@@ -56,6 +56,17 @@ fn zero_of_another_client_stays_even_after_a_deletion() {
 }
 
 #[test]
+fn zero_that_an_earlier_release_has_carried_over_stays() {
+    let mut server = stated(3);
+    server.edit(json!({"spec": {"replicas": 0}}));
+    server.deleted = Some(server.child.take());
+    server.apply(workload(&server, None, "1")).unwrap();
+    server.child["metadata"]["annotations"].as_object_mut().unwrap().retain(|name, _| name == "informer-child");
+    server.restart_controller();
+    assert_eq!(left_to_others(server), 0);
+}
+
+#[test]
 fn initial_zero_stays() {
     let mut server = server("StatefulSet");
     for image in ["1", "2"] {

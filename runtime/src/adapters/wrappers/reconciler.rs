@@ -159,8 +159,12 @@ macro_rules! __reconciler {
             /// # Limits of the status
             ///
             /// A cleanup can see a reported value that is only in memory, so that it can delete what the value names. A reconciler
-            /// sees such a value only if the server drops the field, because the CRD lacks it, or rejects it for a parent
-            /// that has no `metadata.generation`, such as a Service.
+            /// sees such a value in these cases:
+            ///
+            /// - The server drops the field, because the CRD lacks it.
+            /// - The server rejects the value, and the parent has no `metadata.generation`, as with a Service.
+            /// - The server rejects every status as invalid, and the spec was edited since. That one edit also covers what
+            ///   is reported after it, until a write succeeds.
             ///
             /// Two parents that read each other run each other without end if each reports the current time, or an
             /// error with a request id. That loop is not slowed down. It gets a warning if both parents are in the same

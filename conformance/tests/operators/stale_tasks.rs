@@ -33,7 +33,7 @@ async fn sweep(client: Client, originals: Informer<ConfigMap>) -> Result<(), Box
 
 #[test]
 fn leader_task_does_not_write_from_a_skipped_cache_and_starts_again() {
-    let hub = with_config_maps(&["wanted", "orphan", "unrelated", "summary"]);
+    let hub = with_config_maps(&["wanted", "orphan", "unrelated"]);
     let member = with_config_maps(&["wanted"]);
     member.inject(Fault::fail(503).always());
     let exists = |name: &str| hub.get("configmaps", &format!("default/{name}")).unwrap().is_some();
@@ -68,21 +68,10 @@ fn leader_task_does_not_write_from_a_skipped_cache_and_starts_again() {
     });
     let was_reader_stopped = Arc::new(AtomicBool::new(false));
     let stopped = Arc::clone(&was_reader_stopped);
-    let cache = originals.clone();
-    manager.add_leader_task("reader", move |cx| {
-        let cache = cache.clone();
-        let stopped = Arc::clone(&stopped);
-        async move {
-            assert!(cache.lister().list().is_empty());
-            cx.stopped().await;
-            stopped.store(true, SeqCst);
-            Ok(())
-        }
-    });
-    // It cannot start again, so a refusal would end the manager.
-    manager.add_task("once", RunWhen::Leader, move |cx| async move {
+    manager.add_task("reader", RunWhen::Leader, move |cx| async move {
         assert!(originals.lister().list().is_empty());
-        _ = cx.client().api::<ConfigMap>().delete(&Key::new("default", "summary"), DeleteOptions::default()).await?;
+        cx.stopped().await;
+        stopped.store(true, SeqCst);
         Ok(())
     });
 
@@ -92,7 +81,6 @@ fn leader_task_does_not_write_from_a_skipped_cache_and_starts_again() {
     until("the sweeper to start again", || starts.load(SeqCst) > 1 || !exists("wanted"));
     assert!(exists("wanted") && exists("orphan"));
     until("the write of the task that has not read the cache", || !exists("unrelated"));
-    until("the write of the task that runs once", || !exists("summary"));
 
     member.clear_faults();
     until("the sweep", || !exists("orphan"));

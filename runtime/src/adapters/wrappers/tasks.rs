@@ -217,7 +217,7 @@ macro_rules! __manager_tasks {
 
             /// Returns true once the task should stop. It may still finish its work, unless it [is cancelled](Self::is_cancelled).
             ///
-            /// A task from `add_leader_task` should also stop once a write was refused because it has read a cache that is behind.
+            /// A leader task should also stop once a write was refused because it has read a cache that is behind.
             pub fn is_stopping(&self) -> bool {
                 self.task.is_stopping()
             }

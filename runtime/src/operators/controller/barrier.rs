@@ -165,7 +165,7 @@ impl Barrier {
 
     /// True while the manager's leader tasks have to wait, for `timeout` at most. Call it once the factory is fresh.
     ///
-    /// A task that reads a skipped cache can act on another system, and can write too if it runs once. So the tasks
+    /// A task that reads a skipped cache has its writes refused, but it can still act on another system. So the tasks
     /// wait for the skipped caches that are likely to catch up.
     pub(crate) fn holds_tasks(&mut self, factory: &FactoryCore, timeout: Duration) -> bool {
         let is_first_call = self.awaited_by_tasks.is_none();

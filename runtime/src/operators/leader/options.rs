@@ -48,9 +48,8 @@ use std::time::Duration;
 /// If a reconcile reads a skipped cache that has not caught up yet, its writes are refused, and it is retried. A
 /// reconciler can check `is_readable()` first.
 ///
-/// The same holds for a task from `add_leader_task`, which fails at its first refused write, and starts again. Reads on a
-/// thread or task that it has spawned are not noticed. A task from `add_task` cannot start again and has no such protection,
-/// so it must call `catch_up` before it deletes anything.
+/// The same holds for a leader task, which fails at its first refused write. One from `add_leader_task` then starts again,
+/// and any other fails the manager. Reads on a thread or task that it has spawned are not noticed.
 ///
 /// Leader tasks also wait longer for a cache that gets 503 or whose cluster is merely slow, and a warning names the cache.
 /// The tasks start anyway in these cases:

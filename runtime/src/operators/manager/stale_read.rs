@@ -5,8 +5,7 @@
 //! ```
 //!
 //! A task that only reads is left alone. One whose write is refused has failed, even if it ignores the error, because
-//! only a new start is free of what it has read. So a task that runs once is left alone too: its failure would end the
-//! manager of each new leader, for as long as another cluster is down.
+//! only a new start is free of what it has read.
 
 use crate::base::sync::Mutex;
 

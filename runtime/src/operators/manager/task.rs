@@ -274,13 +274,13 @@ impl RequestScope for Task {
     }
 
     fn read_too_early(&self, subject: &str) {
-        if self.is_repeated {
+        if self.when == RunWhen::Leader {
             self.stale_read.record(|| format!("{subject}, which has not synced"));
         }
     }
 
     fn read_behind(&self, subject: &str, server: &str) {
-        if self.is_repeated {
+        if self.when == RunWhen::Leader {
             self.stale_read.record(|| format!("{subject}, which is behind its server {server}"));
         }
     }

@@ -13,7 +13,7 @@
 //! page has brought that cache up to V.
 //!
 //! A consistent list without a limit would save one round trip. But the server reads that from etcd in one piece if the
-//! kind has no watch cache, as Events do, or if the cache lags. At version 0, etcd is only ever read in pages.
+//! kind has no watch cache, as Events do, or if the cache lags. At version 0, it obeys the limit whenever it reads etcd.
 
 use super::Reflector;
 use super::cursor::Freshness;
@@ -24,9 +24,9 @@ impl Reflector {
     /// Replaces the remaining pages of a list at `version` with the watch cache's list. Returns false if the pages
     /// must go on.
     pub(super) fn try_cached_list(&mut self, now: Time, requested: &Freshness, version: &Version) -> bool {
-        // Later lists for the newest state may follow a doubt about the watch cache.
-        let is_first_list = self.cursor.version().is_unset();
-        if !is_first_list || *requested != Freshness::Latest || !version.is_decimal() {
+        // After a restore, the watch cache may still have its higher version from before.
+        let may_be_restored = !self.cursor.is_trusted() || self.cursor.is_ahead_of(version);
+        if may_be_restored || *requested != Freshness::Latest || !version.is_decimal() {
             return false;
         }
         if !self.fallbacks.take_cached_list_attempt() {
@@ -35,5 +35,11 @@ impl Reflector {
         self.discard();
         self.begin_pages_at(now, Freshness::CachedSince(version.clone()), self.config.page_size);
         true
+    }
+
+    /// Lists in pages, because the watch cache lags. That is normal before Kubernetes 1.31, so it is not reported.
+    pub(super) fn cached_list_too_old(&mut self, now: Time) {
+        self.discard();
+        self.begin_pages(now);
     }
 }

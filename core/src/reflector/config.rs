@@ -14,8 +14,9 @@ pub enum ListStrategy {
     /// Requests a consistent first page. If there are more, it reads the whole list from the server's watch cache in
     /// one compressed response, and accepts that if it is as new as the page. Otherwise it lists in pages.
     ///
-    /// If the server has no TLS, if the role lacks `list`, and in the core without an adapter, it tries a streaming
-    /// list instead. It falls back to pages if the server rejects that or never completes it.
+    /// It tries a streaming list instead if the server has no TLS, if the role lacks `list`, if the informer would fall
+    /// back from all namespaces to some, and in the core without an adapter. It falls back to pages if the server
+    /// rejects that or never completes it.
     #[default]
     Auto,
     /// Uses only streaming lists (client-go's `WatchList`).

@@ -27,6 +27,7 @@ pub(super) struct Fallbacks {
     /// `ListStrategy::Auto` prefers a list to a streaming list.
     lists_first: bool,
     has_tried_cached_list: bool,
+    has_committed_pages: bool,
     /// `ListStrategy::Auto` uses only paged lists from now on.
     is_streaming_disabled: bool,
     /// Consecutive streaming lists that ended or timed out before their end marker.
@@ -49,9 +50,14 @@ impl Fallbacks {
         Fallbacks { lists_first: config.lists_first && config.strategy == ListStrategy::Auto, ..Fallbacks::default() }
     }
 
+    /// True until `ListStrategy::Auto` has committed its first list, unless that is a streaming one.
+    pub(super) fn is_first_auto_list(&self) -> bool {
+        self.lists_first && !self.has_committed_pages
+    }
+
     /// Returns true at most once, so that a lagging cache or a limit on the response is met only once.
     pub(super) fn take_cached_list_attempt(&mut self) -> bool {
-        self.lists_first && !core::mem::replace(&mut self.has_tried_cached_list, true)
+        self.is_first_auto_list() && !core::mem::replace(&mut self.has_tried_cached_list, true)
     }
 
     /// Records that a list without a limit has failed in a way that its size may have caused.
@@ -132,6 +138,7 @@ impl Fallbacks {
 
     /// Records that a paged list was committed at `version`, which is empty if the list had none.
     pub(super) fn pages_committed(&mut self, version: &Version) {
+        self.has_committed_pages = true;
         self.reduced_page_size = None;
         self.is_unversioned = version.is_empty();
     }

@@ -87,6 +87,12 @@ impl Listing {
         if self.is_finished() && self.attempt == attempt { self.version.as_ref() } else { None }
     }
 
+    /// True if the version is already known to be rejected. Built-in kinds send it before their items.
+    fn is_known_to_be_too_old(&self) -> bool {
+        let version = self.reader.as_ref().map(|reader| reader.list.version());
+        version.is_some_and(|version| !version.is_empty() && self.freshness.rejects(version))
+    }
+
     pub(super) fn is_finished(&self) -> bool {
         self.exchange.is_none()
     }
@@ -157,7 +163,7 @@ impl Reflector {
     fn next_page(&mut self, now: Time, mut listing: Listing, token: String) {
         listing.pages += 1;
         listing.page_objects = 0;
-        if self.cursor.version().is_unset() {
+        if self.cursor.version().is_unset() || self.fallbacks.is_first_auto_list() {
             self.fallbacks.first_list_was_paged();
         }
         let mut query = Vec::new();
@@ -188,6 +194,11 @@ impl Reflector {
         let mut batch = RawBatch::new();
         let outcome = listing.reader.as_mut().map_or(Ok(false), |reader| reader.feed(bytes, &mut batch));
         match outcome {
+            Ok(_) if listing.is_known_to_be_too_old() => {
+                self.effects.extend(listing.exchange.map(|exchange| Effect::Cancel(exchange.id)));
+                self.cached_list_too_old(now);
+                false
+            }
             Ok(more) => {
                 if listing.item_has_version != Some(true) && !batch.is_empty() {
                     listing.item_has_version = Some(batch.iter().any(|item| !item.version.is_empty()));
@@ -261,9 +272,7 @@ impl Reflector {
         }
         let version = listing.version.get_or_insert(end.version).clone();
         if listing.freshness.rejects(&version) {
-            // The watch cache lags. That is normal before Kubernetes 1.31, so it is not reported.
-            self.discard();
-            self.begin_pages(now);
+            self.cached_list_too_old(now);
             return;
         }
         if !end.continue_token.is_empty() {

@@ -270,6 +270,10 @@ impl Reflector {
         // The number of objects is unknown, so assume that there are some.
         self.presence.listed(1);
         self.cursor.preloaded(version);
+        if self.fallbacks.is_first_auto_list() {
+            // A list at that version has no limit, and it is not yet known whether the kind has a watch cache.
+            self.cursor.require_latest();
+        }
     }
 
     pub(crate) fn config(&self) -> &ReflectorConfig {

@@ -4,6 +4,7 @@ use super::limits::DEPTH;
 use super::protobuf::frames::Frames as ProtobufFrames;
 use super::protobuf::list::List;
 use super::{FrameDecoder as JsonFrames, Head, Limits, ListDecoder, ListEnd, Progress, RawBatch, Verb, WireError};
+use crate::object::Version;
 use crate::object::protobuf::PARTIAL_KIND;
 
 const PROTOBUF: &str = "application/vnd.kubernetes.protobuf";
@@ -79,6 +80,14 @@ impl ListParser {
         match &mut self.format {
             Format::Json(list) => list.feed(bytes, out),
             Format::Protobuf(list) => list.feed(bytes, out),
+        }
+    }
+
+    /// The list's version, which is empty until its metadata is parsed.
+    pub(crate) fn version(&self) -> &Version {
+        match &self.format {
+            Format::Json(list) => list.version(),
+            Format::Protobuf(list) => list.version(),
         }
     }
 

@@ -117,6 +117,38 @@ fn cached_list_that_may_be_older_is_never_committed() {
 }
 
 #[test]
+fn older_cached_list_is_cancelled_before_its_items_or_rejected_after_them() {
+    let mut world = awaiting_cached_list();
+    let id = world.id();
+    world.head(200);
+    world.body(r#"{"kind": "PodList", "metadata": {"resourceVersion": "4"}, "items": ["#);
+    assert_eq!((world.request().as_str(), &world.cancelled[..]), (CONSISTENT, &[id.0][..]));
+
+    let mut world = awaiting_cached_list();
+    world.send_response(200, r#"{"kind": "PodList", "items": [], "metadata": {"resourceVersion": "4"}}"#);
+    assert_eq!((world.request().as_str(), world.informer.has_synced()), (CONSISTENT, false));
+}
+
+#[test]
+fn preloaded_informer_sends_no_list_without_a_limit_to_a_kind_without_a_watch_cache() {
+    let mut world = World::preloaded(listing_first(ListStrategy::Auto), 7, &[("a", "2")], "3");
+    world.input(Input::Start);
+    assert_eq!(world.request(), CONSISTENT);
+    send_first_page(&mut world);
+    assert_eq!(world.request(), CACHED);
+    world.send_response(200, &page("5", "other", &[]));
+    assert_eq!(relist_after_sync(&mut world), PAGED_RELIST);
+}
+
+#[test]
+fn watch_cache_is_not_trusted_after_a_restore() {
+    let mut world = World::preloaded(listing_first(ListStrategy::Auto), 7, &[("a", "2")], "8");
+    world.input(Input::Start);
+    send_first_page(&mut world);
+    assert_eq!(world.request(), "/api/v1/pods?limit=500&continue=token");
+}
+
+#[test]
 fn kind_without_a_watch_cache_stays_in_pages() {
     let mut world = awaiting_cached_list();
     world.send_response(200, &page("5", "other", &[]));

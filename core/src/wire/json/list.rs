@@ -138,6 +138,11 @@ impl ListDecoder {
         result.inspect_err(|error| self.failed = Some(error.clone()))
     }
 
+    /// The list's version, which is empty until its metadata is parsed.
+    pub(crate) fn version(&self) -> &Version {
+        &self.end.version
+    }
+
     /// Ends the body and returns the list's metadata.
     ///
     /// # Errors

@@ -72,6 +72,11 @@ impl List {
         }
     }
 
+    /// The list's version, which is empty until its metadata is parsed.
+    pub(crate) fn version(&self) -> &Version {
+        &self.end.version
+    }
+
     pub(crate) fn finish(self) -> Result<ListEnd, WireError> {
         let is_complete =
             self.list_end.is_some_and(|end| self.offset >= end) && self.value.is_none() && self.header.is_empty();

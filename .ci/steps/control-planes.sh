@@ -1,6 +1,6 @@
 # Other versions of Kubernetes, and other stores and proxies.
 
-# The oldest supported version, the first that compresses streaming lists, and the newest. The simulator imitates 1.36, so it is not compared with these.
+# The oldest supported version, and the two newest. The simulator imitates 1.36, so it is not compared with these.
 other_version=(ignored_tests --skip ::slow_ --skip live:: --skip compare::)
 long 1.30 optional "Kubernetes 1.30" on_kubernetes 1.30 "${other_version[@]}" --skip servers_shard_selector --skip immutable_table \
     --skip cel::real --skip duplicates::real

@@ -26,12 +26,11 @@ const LINKS: [Link; 3] = [
     Link { round_trip: Duration::from_millis(2), megabits_per_second: 1_000.0 },
 ];
 
-/// For each link, the limit of our defaults' ratio to client-go on a server that compresses streaming lists.
-/// Round trips limit our time on the first link, where the ratio is 0.9 to 1.2.
+/// For each link, the limit of our defaults' ratio to client-go, if the server compresses client-go's list too.
 const LIMITS_WITH_GZIP: [f64; 3] = [1.4, 1.1, 1.0];
 
-/// The same before Kubernetes 1.37. On the first link, our smaller HTTP/2 window then limits our time.
-const LIMITS_WITHOUT_GZIP: [f64; 3] = [4.6, 1.1, 1.0];
+/// The same if client-go gets a plain streaming list, as from Kubernetes 1.34 to 1.36. These are our aims.
+const LIMITS_WITHOUT_GZIP: [f64; 3] = [0.55; 3];
 
 /// The list has about 3 MB with gzip, and 38 MB without.
 const MAX_COMPRESSED_MB: f64 = 10.0;

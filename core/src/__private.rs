@@ -232,6 +232,12 @@ pub mod status {
     pub use crate::operator::status::{StatusReport, complete_definition, status_manager};
 }
 
+/// The versions of a CRD.
+#[cfg(feature = "operator")]
+pub mod versions {
+    pub use crate::operator::unconverted::check_unconverted_versions;
+}
+
 /// Updates from a type that lacks some fields.
 pub mod update {
     pub use crate::decode::update::{complete_update, subresource_to_read};

@@ -3,7 +3,6 @@
 use crate::admission::{Stage, UNCHECKED_MEMBERS};
 use crate::certificate::certificates;
 use crate::conversion::Definition;
-use crate::round_trips::declared_fields;
 use crate::server::{CONVERSION, CONVERSION_PATH, DRAIN};
 use crate::webhooks::Trigger;
 use crate::{BoxError, Webhooks};
@@ -226,7 +225,7 @@ impl<'a> Printer<'a> {
 
     fn is_converted(&self, definition: Definition<'_>) -> Result<bool, BoxError> {
         let converters = Vec::from_iter(self.webhooks.converters_of(definition.group(), definition.kind()));
-        let Some(first) = converters.first() else { return check_without_conversion(definition).map(|()| false) };
+        let Some(first) = converters.first() else { return Ok(false) };
         match definition.versions().find(|version| !self.webhooks.converts(definition, version.name)) {
             Some(version) => {
                 Err(format!("{} has no converter for {}; add Webhooks::convert", first.hub, version.name).into())
@@ -279,18 +278,4 @@ impl<'a> Printer<'a> {
     fn secret_name(&self) -> String {
         format!("{}-tls", self.installation.name)
     }
-}
-
-/// Without a conversion, any write in one version erases the fields that this version lacks.
-fn check_without_conversion(definition: Definition<'_>) -> Result<(), BoxError> {
-    if !definition.0["spec"]["conversion"].is_null() {
-        return Ok(());
-    }
-    let fields = Vec::from_iter(definition.versions().map(|version| declared_fields(version.schema, "")));
-    let Some(field) = fields.iter().flatten().find(|field| fields.iter().any(|it| !it.contains(*field))) else {
-        return Ok(());
-    };
-    let fix = "add Webhooks::convert, or accept that by setting the CRD's spec.conversion.strategy to None";
-    Err(format!("only some versions of {} have {field}, so a write in another erases it; {fix}", definition.kind())
-        .into())
 }

@@ -102,7 +102,7 @@ impl Webhooks {
 }
 
 /// The paths of the fields of a schema, as in `spec.ports[].name`.
-pub(crate) fn declared_fields(schema: &Value, path: &str) -> BTreeSet<String> {
+fn declared_fields(schema: &Value, path: &str) -> BTreeSet<String> {
     let mut fields = BTreeSet::new();
     for (name, member) in schema["properties"].as_object().into_iter().flatten() {
         if !is_implicit(schema, path, name) {

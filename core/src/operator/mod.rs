@@ -18,6 +18,7 @@ pub(crate) mod ready_notes;
 mod releases;
 pub(crate) mod rollout;
 pub(crate) mod status;
+pub(crate) mod unconverted;
 pub(crate) mod view;
 pub(crate) mod volumes;
 

@@ -2,7 +2,7 @@
 
 use crate::queues::{operator, webhooks};
 use crate::{FIRST_RELEASE, Queue, example};
-use informer_runtime::__private::{ManifestOptions, manifests};
+use informer_runtime::__private::{ManifestOptions, crds, manifests};
 use informer_webhook::{Review, Webhooks, WithWebhooks};
 use k8s_openapi::api::core::v1::Secret;
 use serde_json::{Value, json};
@@ -86,6 +86,13 @@ fn mistakes_name_their_fix() {
     assert_eq!(error(misspelled), "queues.example.com has no converter for v1beta1; add Webhooks::convert");
     assert!(error(Webhooks::new()).starts_with("only some versions of Queue have spec."));
     assert!(error(webhooks().validate(|_: &Secret, _: &Review<Secret>| Ok(()))).contains("none of the CRDs"));
+}
+
+#[test]
+fn versions_with_different_fields_are_refused_without_webhooks_too() {
+    for printed in [manifests(&operator(), &options()), crds(&operator())] {
+        assert!(printed.unwrap_err().to_string().starts_with("only some versions of Queue have spec."));
+    }
 }
 
 #[test]

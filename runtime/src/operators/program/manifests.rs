@@ -11,6 +11,7 @@ use crate::operators::manager::lifecycle::exploration::AnyManager;
 use crate::operators::manager::task::BoxError;
 use crate::operators::manager::{ManagerCore, ManagerOptions};
 use informer_core::__private::needs::{Needs, PolicyRule, roles};
+use informer_core::__private::versions::check_unconverted_versions;
 use informer_core::Key;
 use informer_core::selector::{LabelSelector, is_subdomain};
 use serde_json::{Value, json};
@@ -107,6 +108,9 @@ pub fn manifests<O: AnyOperator>(operator: &O, options: &ManifestOptions) -> Res
     let definitions = operator.program().definitions_for(manager.parts().0)?;
     printer.definitions = operator.program().with_release_mark(definitions);
     let webhooks = printer.add_webhooks(operator.program())?;
+    if !options.only_rules && !options.omits_definitions {
+        printer.definitions.iter().try_for_each(check_unconverted_versions)?;
+    }
     Ok(printer.print(manager.parts().0)? + &yaml::documents(&webhooks)? + &yaml::documents_for_helm(&monitors)?)
 }
 
@@ -145,6 +149,7 @@ pub fn crds_with<O: AnyOperator>(operator: &O, options: &ManifestOptions) -> Res
     if let Some(webhooks) = &program.webhooks {
         definitions = webhooks.definitions(&Installation::new(program, options, definitions)?)?;
     }
+    definitions.iter().try_for_each(check_unconverted_versions)?;
     Ok(yaml::documents(&kept(program.with_release_mark(definitions)))?)
 }
 

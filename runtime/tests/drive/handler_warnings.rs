@@ -58,6 +58,24 @@ fn overflow_is_reported_and_unhealthy_until_the_handler_has_caught_up() {
 }
 
 #[test]
+fn drain_is_false_after_an_overflow_but_not_after_chosen_coalescing() {
+    let policies = [Overflow::Grow { limit: 4 }, Overflow::Grow { limit: 100 }, Overflow::Coalesce { limit: 4 }];
+    let results = policies.map(|overflow| {
+        let (factory, _) = observed();
+        let informer = factory.informer(spec()).unwrap();
+        let (registration, mut deliveries) = informer.channel(HandlerOptions::default().with_overflow(overflow));
+        let mut driver = TestDriver::take(&factory);
+        driver.list(&["a"]);
+        driver.update(6..=19);
+        assert!(!registration.drain(Duration::ZERO).unwrap(), "the backlog still waits");
+        driver.watch("MODIFIED", "a", 20, "");
+        drain_events(&mut deliveries);
+        registration.drain(Duration::ZERO).unwrap()
+    });
+    assert_eq!(results, [false, true, true]);
+}
+
+#[test]
 fn relist_that_replaces_the_whole_cache_is_no_overflow() {
     let (factory, lines) = observed();
     let informer = factory.informer(spec()).unwrap();

@@ -91,8 +91,9 @@ impl Registration {
     /// loop must keep running meanwhile, and the backlog of `items` includes the keys that wait for a retry.
     ///
     /// Returns true if the handler has processed every notification. It returns false after `timeout`, if the handler was
-    /// closed first, or if the handler has ever [panicked](Self::panics). After a timeout the handler completes its
-    /// backlog all the same, and is removed then. To save the cache for the next run, call `Informer::drain_and_save` instead.
+    /// closed first, or if the handler has ever [panicked](Self::panics) or exceeded the limit of `Overflow::Grow`.
+    /// After a timeout the handler completes its backlog all the same, and is removed then. To save the cache for the
+    /// next run, call `Informer::drain_and_save` instead.
     ///
     /// See the example on [`Registration`].
     ///
@@ -115,7 +116,7 @@ impl Registration {
     }
 
     /// Waits until the handler has processed its backlog, and then removes it. Returns false if it was closed first, or
-    /// has ever panicked.
+    /// has ever panicked or overflowed.
     ///
     /// [`drain`](Self::drain) has the details. This has no timeout of its own, so wrap it in that of your runtime.
     #[cfg(feature = "async")]
@@ -132,7 +133,8 @@ impl Registration {
 
     /// The result of a drain, or `None` while the handler is working.
     fn poll_drain(&self) -> Option<bool> {
-        self.is_closed().then(|| self.shared.reached_end.load(Ordering::Acquire) && self.panics() == 0)
+        let has_missed_any = || self.panics() > 0 || self.shared.has_ever_overflowed.load(Ordering::Acquire);
+        self.is_closed().then(|| self.shared.reached_end.load(Ordering::Acquire) && !has_missed_any())
     }
 
     /// True once the handler [is closed](Self::is_closed), no call is running and no item is unacknowledged. Work that

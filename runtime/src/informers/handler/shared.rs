@@ -44,6 +44,8 @@ pub(crate) struct HandlerShared {
     /// The handler is closed, no call is running and no item is unacknowledged.
     pub(super) finished: AtomicBool,
     pub(super) panics: AtomicU64,
+    /// The backlog has exceeded the limit of `Overflow::Grow` at some time.
+    pub(super) has_ever_overflowed: AtomicBool,
     /// Notified when the handler syncs, reaches the end, closes or finishes.
     pub(super) changed: Signal,
     /// Notified when the handler syncs, passes a barrier or finishes: the factory's signal, and those of
@@ -67,6 +69,7 @@ impl HandlerShared {
             removed: AtomicBool::new(false),
             finished: AtomicBool::new(false),
             panics: AtomicU64::new(0),
+            has_ever_overflowed: AtomicBool::new(false),
             changed: Signal::new(),
             listeners: Mutex::new(vec![listener]),
         }

@@ -669,8 +669,9 @@ macro_rules! controller_methods {
                 /// Adds a source as [`Controller::watches`] does. Every call adds another one, and none waits.
                 ///
                 /// Call `factory.start()` after requesting a new informer. The controller does not pause for it, so check
-                /// [`is_readable`](crate::InformerHandle::is_readable) before you rely on its cache. When it has synced, the keys
-                /// that ran in the meantime run again. The source keeps a leased informer running until it is removed.
+                /// [`is_readable`](crate::InformerHandle::is_readable) before you read its cache. A reconcile that reads it too
+                /// early cannot write. When it has synced, the keys that ran in the meantime run again. The source keeps a leased
+                /// informer running until it is removed.
                 ///
                 /// Add a source once and keep its handle. Its objects enqueue their keys when it is added, so adding it in every
                 /// reconcile would loop. Inside a reconcile, `cx.controller()` returns the running controller.
@@ -682,12 +683,12 @@ macro_rules! controller_methods {
                 /// necessary.
                 ///
                 /// If the informer watches another cluster, whose failure must not stop the controller, give its factory
-                /// [`member_cluster`](crate::FactoryOptions::member_cluster). An informer with `InformerSpec::shard` causes a
-                /// warning, because the objects of other shards look deleted.
+                /// [`member_cluster`](crate::FactoryOptions::member_cluster).
                 ///
                 /// # Errors
                 ///
-                /// If the controller or the informer has stopped, or the controller already has 1,024 added sources.
+                /// If the controller or the informer has stopped, or the controller already has 1,024 added sources. Also if the
+                /// informer has `InformerSpec::shard`, because the objects of other shards would look deleted.
                 #[doc(alias = "Watch")]
                 pub fn watches<U: Object>(
                     &self,

@@ -37,8 +37,6 @@ pub(crate) struct Status {
     /// It reads from a custom source, and not from the API server.
     pub(crate) has_custom_source: AtomicBool,
     pub(crate) demand: Mutex<Demand>,
-    /// Its user has requested a type and scope that were running, and so may take it for synced.
-    pub(crate) is_late: bool,
     pub(crate) started: AtomicBool,
     pub(crate) synced: AtomicBool,
     /// The server has responded with 403, and the cache has not followed it since. Ignore this if each namespace has its
@@ -146,7 +144,6 @@ impl Status {
             is_auxiliary: false,
             has_custom_source: AtomicBool::new(false),
             demand: Mutex::new(Demand::All),
-            is_late: false,
             started: AtomicBool::new(false),
             synced: AtomicBool::new(false),
             is_forbidden: AtomicBool::new(false),

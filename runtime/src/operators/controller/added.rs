@@ -82,6 +82,8 @@ impl ControllerCore {
                  Manager::sharded or Operator::sharded",
             ));
         }
+        // The controller does not wait for this cache, which looks empty until it has synced.
+        informer.0.fail_early_readers();
         let context = SourceContext { added: Some(id), ..SourceContext::new(self, Trigger::Added, &*informer.0) };
         let (registration, handler) = attach(context);
         registration.add_listener(Arc::clone(&self.signal));
@@ -130,7 +132,6 @@ impl ControllerCore {
         let has_started = cache.status().started.load(Ordering::Acquire);
         if cache.shared().is_member && has_started && !cache.has_caught_up(term_start) {
             // A reconcile that reads the cache fails, until the cache has caught up with the start of the term.
-            cache.fail_early_readers();
             cache.skip(term_start);
         }
     }

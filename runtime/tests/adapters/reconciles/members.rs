@@ -57,6 +57,12 @@ fn generated() -> Value {
 
 /// Starts a controller that creates a ConfigMap in the member if it sees none. Returns the log of what it sees.
 fn start_creator(controller: Controller<Site>, member: &Member, checks_first: bool) -> (RunningController, Log) {
+    let (running, seen) = start_before_join(controller, member, checks_first);
+    member.join(&running);
+    (running, seen)
+}
+
+fn start_before_join(controller: Controller<Site>, member: &Member, checks_first: bool) -> (RunningController, Log) {
     let seen = Log::default();
     let log = seen.clone();
     let for_reconciles = member.clone();
@@ -76,7 +82,6 @@ fn start_creator(controller: Controller<Site>, member: &Member, checks_first: bo
             Ok(Outcome::requeue_after(Duration::ZERO))
         })
     });
-    member.join(&running);
     (running, seen)
 }
 
@@ -123,6 +128,23 @@ fn member_that_is_read_while_behind_gets_no_duplicate_and_both_messages_name_the
         assert!(hub.reported("is_readable()") > 0 && hub.reported("has_synced()") == 0);
 
         remote.clear_faults();
+        until(|| has(&seen, "found"));
+        assert_eq!(remote.map_count(), 1);
+    });
+}
+
+#[test]
+fn member_that_is_read_before_it_has_synced_gets_no_duplicate() {
+    with_hub_and_member(|hub, remote| {
+        remote.put::<ConfigMap>("copy", json!({}));
+        let member = Member::declared(&remote);
+        let (running, seen) = start_before_join(hub.sites(), &member, false);
+        running.watches_fn(&member.maps, |_| None).unwrap();
+        hub.site("a", "10.0.0.1");
+        hub.factory.start();
+        until(|| has(&seen, "which has not synced; check is_readable() first"));
+
+        member.factory.start();
         until(|| has(&seen, "found"));
         assert_eq!(remote.map_count(), 1);
     });

@@ -113,7 +113,7 @@ pub enum Observed<'a> {
     /// - A cache that is slow to catch up for a new leader, and whether the controllers wait for that cache.
     /// - A member cluster's cache that may lack a write.
     /// - A saved state that may lack a deletion, because its informer has no `schema`.
-    /// - Very many reconciles at once, or a status field that each reconcile changes.
+    /// - A status field that each reconcile changes.
     /// - A limitation that a reconcile has found: the server drops status fields or refuses the migration of
     ///   `managedFields`, another manager owns `Ready`, a release changes workloads without a new revision, or a cache
     ///   of children has no owner references.

@@ -136,13 +136,13 @@ impl Goal {
     ///
     /// If the versions cannot be compared, or the server was rolled back since the first check.
     pub fn reached<T>(&mut self, store: &Store<T>) -> Result<bool, Unreachable> {
-        self.reached_at(store, store.version())
+        self.reached_at(store.set_backs(), store.version())
     }
 
-    fn reached_at<T>(&mut self, store: &Store<T>, stands_for: VersionRef<'_>) -> Result<bool, Unreachable> {
+    fn reached_at(&mut self, rollbacks: u64, stands_for: VersionRef<'_>) -> Result<bool, Unreachable> {
         let asked = &self.version;
         let unreachable = |why: fn(Version, Version) -> Unreachable| why(asked.clone(), stands_for.to_version());
-        if *self.rollbacks.get_or_insert(store.set_backs()) != store.set_backs() {
+        if *self.rollbacks.get_or_insert(rollbacks) != rollbacks {
             return Err(unreachable(|asked, stands_for| Unreachable::SetBack { asked, stands_for }));
         }
         if stands_for == *asked && !asked.is_unset() {
@@ -161,7 +161,8 @@ impl Goal {
     ///
     /// As [`reached`](Self::reached).
     pub fn seen<T>(&mut self, store: &Store<T>, key: &Key) -> Result<Option<Seen<T>>, Unreachable> {
-        let reached = self.reached_at(store, store.version_for(key.as_str()).unwrap_or(VersionRef::of("")))?;
+        let reached =
+            self.reached_at(store.set_backs(), store.version_for(key.as_str()).unwrap_or(VersionRef::of("")))?;
         let object = store.get(key.as_str());
         if let Some(object) = object {
             let order = object.version().compare(&self.version);

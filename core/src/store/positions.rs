@@ -2,6 +2,12 @@
 
 use hashbrown::HashTable;
 
+/// The owner of the keys. A `dyn Fn` would compile two more functions for each caller and object type.
+pub(crate) trait HashAt<P> {
+    /// The hash of the key at `position`.
+    fn hash_at(&self, position: P) -> u64;
+}
+
 /// The positions of values, by the hash of their keys. The caller has the keys, so none is stored twice.
 ///
 /// A lookup takes its comparison by type, so that it is inlined. The methods that can grow the table take a trait
@@ -34,14 +40,14 @@ impl<P: Copy + Eq> Positions<P> {
         self.0.iter_hash(hash).next().copied()
     }
 
-    /// Adds the position of a new key. `hash_at` is called only if the table is rebuilt.
+    /// Adds the position of a new key. `keys` is called only if the table is rebuilt.
     #[inline]
-    pub(crate) fn insert(&mut self, hash: u64, position: P, hash_at: &dyn Fn(P) -> u64) {
-        self.0.insert_unique(hash, position, |position| hash_at(*position));
+    pub(crate) fn insert(&mut self, hash: u64, position: P, keys: &dyn HashAt<P>) {
+        self.0.insert_unique(hash, position, |position| keys.hash_at(*position));
     }
 
-    pub(crate) fn reserve(&mut self, additional: usize, hash_at: &dyn Fn(P) -> u64) {
-        self.0.reserve(additional, |position| hash_at(*position));
+    pub(crate) fn reserve(&mut self, additional: usize, keys: &dyn HashAt<P>) {
+        self.0.reserve(additional, |position| keys.hash_at(*position));
     }
 
     /// Records that a key has moved from position `old` to `new`.

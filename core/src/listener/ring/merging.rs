@@ -23,7 +23,7 @@ use crate::event::Notification;
 use crate::listener::coalesce::{Joined, join};
 use crate::listener::entry::RingEntry;
 use crate::object::KeyRef;
-use crate::store::Positions;
+use crate::store::{HashAt, Positions};
 use alloc::collections::VecDeque;
 use core::hash::BuildHasher;
 
@@ -152,7 +152,7 @@ impl<T> Ring<T> {
             let hash = self.hasher.hash_one(key);
             match self.find_last(&last, hash, key) {
                 Some(previous) => last.replace(hash, previous, number),
-                None => last.insert(hash, number, &|number| self.hash_of(number)),
+                None => last.insert(hash, number, self),
             }
         }
         self.merging = Some(last);
@@ -164,7 +164,7 @@ impl<T> Ring<T> {
         let mut last = self.merging.take().expect("the ring is merging");
         match previous {
             Some(previous) => last.replace(hash, previous, number),
-            None => last.insert(hash, number, &|number| self.hash_of(number)),
+            None => last.insert(hash, number, self),
         }
         self.merging = Some(last);
     }
@@ -184,8 +184,10 @@ impl<T> Ring<T> {
     fn key_of(&self, number: u64) -> Option<KeyRef<'_>> {
         self.entries.get(number.checked_sub(self.front_number)? as usize)?.key()
     }
+}
 
-    fn hash_of(&self, number: u64) -> u64 {
+impl<T> HashAt<u64> for Ring<T> {
+    fn hash_at(&self, number: u64) -> u64 {
         self.key_of(number).map_or(0, |key| self.hasher.hash_one(key))
     }
 }

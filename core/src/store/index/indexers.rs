@@ -6,6 +6,7 @@ use crate::object::Obj;
 use alloc::format;
 use alloc::string::String;
 use alloc::sync::Arc;
+use alloc::vec::Vec;
 use core::fmt;
 use smallvec::SmallVec;
 
@@ -32,29 +33,38 @@ impl<T> Indexers<T> {
         functions.into_iter()
     }
 
-    /// The indexes that need a function, which is all but the namespace index.
-    fn computed(&self) -> impl Iterator<Item = &IndexDef<T>> {
-        self.list.iter().filter(|index| *index.source() != IndexedBy::Namespace)
-    }
-
     /// Appends the values of each computed index to `values`, which must be empty. If a function panics, `values` holds
     /// the results of the earlier ones.
     pub(crate) fn values(&self, object: &Obj<T>, values: &mut AllValues) {
-        for index in self.computed() {
-            values.push(index.values(object));
+        for index in self.list.iter() {
+            if is_computed(index) {
+                values.push(index.values(object));
+            }
         }
     }
 
     /// The quarantine reason for a panic in [`values`](Self::values). The length of `values` identifies the index.
     pub(crate) fn panicked(&self, values: &AllValues, panic: &str) -> String {
-        let index = self.computed().nth(values.len()).map(IndexDef::name).unwrap_or_default();
+        let mut names = Vec::new();
+        for index in self.list.iter() {
+            if is_computed(index) {
+                names.push(index.name());
+            }
+        }
+        let index = names.get(values.len()).copied().unwrap_or_default();
         format!("the function of index {index:?} panicked: {panic}")
     }
 
     /// Whether any index needs its function called. False if the store reads all values from the key.
     pub(crate) fn run_user_code(&self) -> bool {
-        self.computed().next().is_some()
+        self.list.iter().any(is_computed)
     }
+}
+
+/// True if the index needs its function, as all but the namespace index do. An iterator with this filter would compile a
+/// dozen functions for each `T`.
+fn is_computed<T>(index: &IndexDef<T>) -> bool {
+    *index.source() != IndexedBy::Namespace
 }
 
 impl<T> fmt::Debug for Indexers<T> {

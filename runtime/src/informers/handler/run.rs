@@ -1,10 +1,11 @@
 //! [`HandlerLoop`]: delivers notifications to one handler, a step at a time. The adapter supplies the thread or task.
 
 use super::{BorrowedDelivery, Deliveries, Next, OnSynced};
-use crate::base::guard::{self, CatchDropPanic};
+use crate::base::guard::{CatchDropPanic, CatchUnwind};
 use crate::base::observe::{Observed, Observer, notify_observer};
 use crate::base::sync::Signal;
 use crate::base::sync::WaitGroupGuard;
+use informer_core::decode::Guard;
 use informer_core::listener::Notification;
 
 /// The loop of one handler, without its thread or task.
@@ -91,7 +92,8 @@ impl<T, F> FunctionLoop<T, F> {
         let function = &mut *self.function;
         let deliveries = &mut self.deliveries;
         let mut last_called = 0;
-        let outcome = guard::call(|| {
+        // A `catch_unwind` of this closure's own type would be compiled again after each edit of the user's function.
+        let outcome = CatchUnwind.run(&mut || {
             for (index, notification) in deliveries.claimed().iter().enumerate() {
                 // For the first notification, `try_next` has just found the handler open.
                 let is_first = index == 0;

@@ -6,10 +6,10 @@ fn owner(of: &Value) -> Value {
     json!([{"apiVersion": of["apiVersion"], "kind": of["kind"], "name": of["metadata"]["name"], "uid": of["metadata"]["uid"], "controller": true}])
 }
 
-/// Each run of a cleanup reads the parent.
+/// Each run of a cleanup reads the parent. A run that an event has started may have done so before `calls` began.
 #[track_caller]
 fn assert_only_reads(calls: &str) {
-    assert!(calls.split(' ').all(|method| method == "GET"), "{calls}");
+    assert!(calls.split_whitespace().all(|method| method == "GET"), "{calls}");
 }
 
 #[test]

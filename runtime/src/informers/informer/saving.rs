@@ -85,7 +85,8 @@ impl InformerState {
         if !self.status.is_manual && !self.has_warned_of_schema.swap(true, Ordering::Relaxed) {
             self.shared.observe(&Observed::Ignored(&format!(
                 "{}: the saved state lacks any deletion that a handler has not finished; call schema(name) on the \
-                 InformerSpec to keep those",
+                 InformerSpec to keep those. The files saved so far open only if that name is the std::any::type_name \
+                 of the cached type",
                 self.status.subject
             )));
         }

@@ -4,6 +4,7 @@ use crate::certificate::Pair;
 use crate::manifests::Printer;
 use crate::server::{Server, runtime};
 use crate::{BoxError, Webhooks};
+use informer_core::__private::versions::check_unconverted_versions;
 use informer_core::{DynamicObject, Key, Resource};
 use informer_runtime::__private::{AnyOperator, Installation, ManifestOptions};
 use informer_testkit::Cluster;
@@ -55,6 +56,7 @@ pub fn install(cluster: &Cluster, operator: &impl AnyOperator) -> Result<Install
     let url = format!("https://{}", listener.local_addr()?);
     let printer = Printer::new(webhooks, &installation, Some(&url))?;
     let definitions = printer.definitions()?;
+    definitions.iter().try_for_each(check_unconverted_versions)?;
     let configurations = printer.configurations()?;
     let (_, certificate) = tokio::sync::watch::channel(pair.load()?);
     let (_, no_obstacle) = tokio::sync::watch::channel(None);

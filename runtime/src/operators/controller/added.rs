@@ -82,8 +82,6 @@ impl ControllerCore {
                  Manager::sharded or Operator::sharded",
             ));
         }
-        // The controller does not wait for this cache, which looks empty until it has synced.
-        informer.0.fail_early_readers();
         let context = SourceContext { added: Some(id), ..SourceContext::new(self, Trigger::Added, &*informer.0) };
         let (registration, handler) = attach(context);
         registration.add_listener(Arc::clone(&self.signal));
@@ -101,6 +99,8 @@ impl ControllerCore {
         }
         monitor.added.insert(id, added);
         drop(monitor);
+        // The controller does not wait for this cache, which looks empty until it has synced.
+        informer.0.fail_early_readers();
         self.mark_behind_if_member(&*informer.0);
         // The handler's loop has not begun, so `added_source_synced` comes after this.
         let mut state = self.state.lock();

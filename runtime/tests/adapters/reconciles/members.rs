@@ -1,6 +1,7 @@
 //! A hub goes on when one of its member clusters fails.
 
 use super::super::adapter::caching::ListStrategy;
+use super::super::adapter::objects::Version;
 use super::super::fast_retries;
 use super::tasks::{elected, spawn_run};
 use super::*;
@@ -147,6 +148,31 @@ fn member_that_is_read_before_it_has_synced_gets_no_duplicate() {
         member.factory.start();
         until(|| has(&seen, "found"));
         assert_eq!(remote.map_count(), 1);
+    });
+}
+
+#[test]
+fn member_that_is_awaited_before_it_has_synced_does_not_disable_writes() {
+    with_hub_and_member(|hub, remote| {
+        let member = Member::declared(&remote);
+        let seen = Log::default();
+        let log = seen.clone();
+        let for_reconciles = member.clone();
+        let running = hub.sites().start(move |_, _| {
+            let member = for_reconciles.clone();
+            let log = log.clone();
+            reconcile!({
+                let is_behind = wait!(member.maps.at_least(&Version::new("1"), Duration::ZERO)).is_err();
+                let is_written = wait!(member.api().create("ns", &generated())).is_ok();
+                log.add(format!("behind: {is_behind}, written: {is_written}"));
+                Ok(Outcome::done())
+            })
+        });
+        running.watches_fn(&member.maps, |_| None).unwrap();
+        hub.site("a", "10.0.0.1");
+        hub.factory.start();
+        until(|| seen.len() > 0);
+        assert_eq!(seen.lines()[0], "behind: true, written: true");
     });
 }
 

@@ -87,6 +87,11 @@ pub(super) struct Restore {
 }
 
 impl History {
+    /// True if the clients begin with a list, as on a server with TLS, and not with a streaming list.
+    pub(super) fn lists_first(&self) -> bool {
+        self.seed % 2 == 1
+    }
+
     /// Each namespace of a busy kind has two objects. One is deleted just before the start, and the other changes once.
     pub(super) fn quiet(informers: usize, troubles: &[(Range<u64>, Trouble)]) -> Self {
         let writes = vec![

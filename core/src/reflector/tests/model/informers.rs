@@ -49,7 +49,7 @@ struct Client<'a> {
 impl<'a> Client<'a> {
     fn start(server: Server<'a>, budget: Arc<Budget>) -> Self {
         let mut config = config(ListStrategy::Auto);
-        config.reflector.lists_first = server.history.seed % 2 == 1;
+        config.reflector.lists_first = server.history.lists_first();
         let mut world = World::with(config, server.history.seed * 1_000 + server.namespace as u64);
         world.now = Time::from_millis(START);
         world.informer.share_probe_budget(budget);

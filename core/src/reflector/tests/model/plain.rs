@@ -18,7 +18,8 @@ pub(super) fn run(server: Server<'_>, seed: u64) -> Trace {
     let mut trace = Trace::default();
     let mut now = START;
     let mut cursor = None;
-    let mut streams = true;
+    // Lists and watches are throttled separately, so both sides must use the same verb.
+    let mut streams = !server.history.lists_first();
     let mut step = FIRST_STEP;
     while now < END {
         let timeout = between(rng, 300..601) * SECOND;

@@ -438,6 +438,8 @@ impl Reflector {
             return;
         }
         self.discard();
+        // This also applies after an expired token: an idle watch cache would return the same compacted version again.
+        self.cursor.require_latest();
         if listing.pages > 1 && listing.limit > 0 {
             // The continue token expired because paging takes too long, so list without a limit, as client-go does. If
             // the server pages anyway and that token expires too, this shortcut is not taken again.
@@ -446,7 +448,6 @@ impl Reflector {
             return;
         }
         let tried_latest = listing.freshness == Freshness::Latest;
-        self.cursor.require_latest();
         let delay = if tried_latest { delay } else { Delay::None };
         let delay = self.next_delay(delay);
         self.report(now, Phase::Listing, fault, Some(delay));

@@ -1,6 +1,6 @@
 //! The lists of `ListStrategy::Auto` on a real server: a first page, and then the watch cache's list.
 
-use super::harness::{World, config, end_marker, error_event, event, list, page};
+use super::harness::{World, config, end_marker, error_event, event, list, page, status};
 use crate::__private::informer::cluster_wide_with_fallback;
 use crate::informer::{InformerConfig, Input, Output};
 use crate::object::DynamicObject;
@@ -246,4 +246,20 @@ fn cluster_wide_attempt_with_a_fallback_begins_with_a_streaming_list() {
     let first =
         (0..10).find_map(|_| if let Output::Send(request) = machine.poll_output() { Some(request) } else { None });
     assert_eq!(first.unwrap().query_value("sendInitialEvents"), Some("true"));
+}
+
+#[test]
+fn relist_reads_consistent_pages_after_an_expired_token_and_a_limit() {
+    for limit in LIMITS {
+        let mut world = awaiting_cached_list();
+        relist_after_sync(&mut world);
+        limit(&mut world);
+        assert_eq!(next_request(&mut world), PAGED_RELIST);
+        world.send_response(200, &page("9", "compacted", &[("a", "9")]));
+        world.request();
+        world.send_response(410, &status(410, "Expired"));
+        assert_eq!(world.request(), WHOLE_RELIST);
+        limit(&mut world);
+        assert_eq!(next_request(&mut world), CONSISTENT);
+    }
 }

@@ -16,8 +16,8 @@ use std::mem::{swap, take};
 use std::task::{Context, Poll, Waker};
 use std::time::Instant;
 
-/// The capacity of the channel. The driver takes all queued events at once, so a request is woken once per batch
-/// and refills the channel in the meantime. At most two batches are buffered: about 4 MiB of a body.
+/// A request waits once the channel has this many events. The driver takes all queued events at once, so a request is
+/// woken once per batch and refills the channel in the meantime. At most two batches are buffered: about 4 MiB of a body.
 const BATCH: usize = 32;
 
 /// What a request reports to its driver.
@@ -33,20 +33,8 @@ pub(super) enum Event {
 struct Channel {
     queue: VecDeque<Event>,
     driver: Option<Waker>,
-    /// Requests that wait for room.
-    senders: Vec<Waker>,
-    /// The position of each of those requests in `senders`. A multi-namespace informer can have thousands.
-    positions: BTreeMap<RequestId, usize>,
-}
-
-impl Channel {
-    fn wait_for_room(&mut self, request: RequestId, waker: &Waker) {
-        let position = *self.positions.entry(request).or_insert(self.senders.len());
-        match self.senders.get_mut(position) {
-            Some(sender) => sender.clone_from(waker),
-            None => self.senders.push(waker.clone()),
-        }
-    }
+    /// The requests that wait until the driver has taken their last event.
+    senders: BTreeMap<RequestId, Waker>,
 }
 
 /// The driver's end of the channel.
@@ -108,12 +96,11 @@ impl Inbox {
             }
             swap(&mut channel.queue, &mut self.batch);
             let senders = take(&mut channel.senders);
-            channel.positions.clear();
             drop(channel);
-            for sender in senders {
+            for sender in senders.into_values() {
                 sender.wake();
             }
-            self.was_full |= self.batch.len() == BATCH;
+            self.was_full |= self.batch.len() >= BATCH;
         }
         self.batch.pop_front()
     }
@@ -229,22 +216,30 @@ impl ResponseSink {
         Poll::Pending
     }
 
-    /// Queues an event for the driver, and waits while the channel is full.
+    /// Queues an event for the driver, and then waits if the channel is full.
+    ///
+    /// A multi-namespace informer can have thousands of requests. If they waited for room first, every batch would wake
+    /// all of them.
     fn send(&self, event: Event) -> impl Future<Output = ()> {
         let mut event = Some(event);
         poll_fn(move |cx| {
             let mut channel = self.channel.lock();
-            if channel.queue.len() == BATCH {
-                channel.wait_for_room(self.id, cx.waker());
-                return Poll::Pending;
+            let must_wait = match event.take() {
+                Some(event) => {
+                    channel.queue.push_back(event);
+                    channel.queue.len() >= BATCH
+                }
+                None => channel.senders.contains_key(&self.id),
+            };
+            if must_wait {
+                channel.senders.insert(self.id, cx.waker().clone());
             }
-            channel.queue.extend(event.take());
-            let driver = channel.driver.take();
+            let driver = if channel.queue.is_empty() { None } else { channel.driver.take() };
             drop(channel);
             if let Some(driver) = driver {
                 driver.wake();
             }
-            Poll::Ready(())
+            if must_wait { Poll::Pending } else { Poll::Ready(()) }
         })
     }
 }
@@ -252,13 +247,14 @@ impl ResponseSink {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::cell::Cell;
     use std::pin::pin;
 
     fn is_ready(future: impl Future) -> bool {
         pin!(future).poll(&mut Context::from_waker(Waker::noop())).is_ready()
     }
 
-    /// Sends a chunk, identified by its length, if there is room.
+    /// Sends a chunk, identified by its length. Returns false if the request has to wait.
     fn try_send(sink: &ResponseSink, length: usize) -> bool {
         is_ready(sink.chunk(vec![b'x'; length].into()))
     }
@@ -267,38 +263,38 @@ mod tests {
         if let Event::Body(_, bytes) = event? { Some(bytes.len()) } else { None }
     }
 
-    /// Sends chunks of growing length until the channel is full, and returns how many.
-    fn fill(sink: &ResponseSink, next: &mut usize) -> usize {
-        let before = *next;
-        while try_send(sink, *next) {
-            *next += 1;
-        }
-        *next - before
-    }
-
     #[test]
     fn inbox_is_bounded_ordered_and_frees_a_whole_batch_at_once() {
         let mut inbox = Inbox::default();
         let (_request, sink) = inbox.open(RequestId(1));
-        let mut sent = 1;
-        let mut seen = 1;
-        assert!(inbox.next().is_none() && !inbox.was_full);
-        assert_eq!(fill(&sink, &mut sent), BATCH);
-        for _ in 0..3 {
-            assert_eq!(length(inbox.next()), Some(seen));
-            assert!(take(&mut inbox.was_full));
-            assert_eq!(fill(&sink, &mut sent), BATCH);
-            seen += 1;
-            for _ in 1..BATCH {
-                assert_eq!(length(inbox.next()), Some(seen));
-                assert!(!inbox.was_full && fill(&sink, &mut sent) == 0);
-                seen += 1;
+        let sent = Cell::new(0);
+        let mut task = pin!(async {
+            for length in 1..=4 * BATCH {
+                sent.set(length);
+                sink.chunk(vec![b'x'; length].into()).await;
             }
+        });
+        assert!(inbox.next().is_none() && !inbox.was_full);
+        assert!(!is_ready(&mut task));
+        assert_eq!(sent.get(), BATCH);
+        for at in 0..3 * BATCH {
+            assert_eq!(length(inbox.next()), Some(at + 1));
+            assert_eq!(take(&mut inbox.was_full), at % BATCH == 0);
+            assert!(!is_ready(&mut task));
+            assert_eq!(sent.get(), (at / BATCH + 2) * BATCH);
         }
-        for at in seen..sent {
-            assert_eq!(length(inbox.next()), Some(at));
-        }
-        assert!(inbox.next().is_none());
+    }
+
+    #[test]
+    fn one_batch_releases_every_waiting_request() {
+        let mut inbox = Inbox::default();
+        let requests = Vec::from_iter((0..1_000).map(|id| inbox.open(RequestId(id))));
+        let mut waiting = Vec::from_iter(requests.iter().map(|(_, sink)| Box::pin(sink.connected())));
+        waiting.retain_mut(|send| !is_ready(send));
+        assert_eq!(waiting.len(), 1_001 - BATCH);
+        assert!(inbox.next().is_some());
+        assert!(waiting.iter_mut().all(is_ready));
+        assert_eq!(std::iter::from_fn(|| inbox.next()).count(), 999);
     }
 
     #[test]

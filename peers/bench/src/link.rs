@@ -48,7 +48,7 @@ const PEAK: usize = 4;
 
 /// The built programs.
 pub struct Programs {
-    variants: [Variant; 5],
+    variants: [Variant; 4],
     pods: PathBuf,
 }
 
@@ -62,7 +62,6 @@ pub fn build() -> Result<Programs, Unbuilt> {
     let variants = [
         Variant { name: OURS, file: ours.clone(), argument: "tokio" },
         Variant { name: THREADS, file: ours.clone(), argument: "threads" },
-        Variant { name: "ours, tokio, streaming", file: ours.clone(), argument: "streaming" },
         Variant { name: "ours, tokio, pages", file: ours, argument: "pages" },
         Variant { name: TUNED, file: build::go(TUNED, "client-go", "./cmd/exporter")?, argument: "tuned" },
     ];

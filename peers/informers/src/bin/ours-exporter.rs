@@ -1,6 +1,6 @@
 //! Our side of `peers/run exporter`: the example `exporter` on either adapter. Usage: `ours-exporter threads|tokio|shared|pages|streaming`.
 //!
-//! `pages` is `tokio` without a streaming list. `shared` also watches four empty namespaces on the same connection.
+//! `pages` and `streaming` are `tokio` with those list strategies. `shared` also watches four empty namespaces on the same connection.
 //! `plain` accepts no gzip, as in a Pod. `distant` always accepts it, and has the large HTTP/2 window.
 
 #[path = "../../../../examples/exporter/gauges.rs"]

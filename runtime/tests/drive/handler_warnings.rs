@@ -66,13 +66,16 @@ fn drain_is_false_after_an_overflow_but_not_after_chosen_coalescing() {
         let (registration, mut deliveries) = informer.channel(HandlerOptions::default().with_overflow(overflow));
         let mut driver = TestDriver::take(&factory);
         driver.list(&["a"]);
-        driver.update(6..=19);
+        drain_events(&mut deliveries);
+        deliveries.synced(None, |_| {});
+        driver.update(6..=9);
+        driver.update(10..=19);
         assert!(!registration.drain(Duration::ZERO).unwrap(), "the backlog still waits");
         driver.watch("MODIFIED", "a", 20, "");
-        drain_events(&mut deliveries);
-        registration.drain(Duration::ZERO).unwrap()
+        let has_every_update = drain_events(&mut deliveries).len() == 14;
+        (has_every_update, registration.drain(Duration::ZERO).unwrap())
     });
-    assert_eq!(results, [false, true, true]);
+    assert_eq!(results, [(false, false), (true, true), (false, true)]);
 }
 
 #[test]

@@ -27,7 +27,7 @@ link_assets() { # FOLDER PROGRAM…
 on_kubernetes() { # VERSION COMMAND…: a version that starts with `v` is built from source
     local built server=$cache/kubernetes-$1/bin/kube-apiserver folder=$PWD/target/assets/$1
     built=$(peers/apiserver/build --where) || return
-    if [[ $1 = v* ]]; then server=$(peers/apiserver/build-version "$1" go1.27.3); else install_kubernetes "$1"; fi || return
+    if [[ $1 = v* ]]; then server=$(peers/apiserver/build-version "$1"); else install_kubernetes "$1"; fi || return
     link_assets "$folder" "${built#bin }/etcd" "$server" &&
         test_kit_assets=$folder INFORMER_APISERVER_BINARY=$server "${@:2}"
 }

@@ -1,4 +1,4 @@
-# Other targets, and the minimum Rust versions.
+# Other targets, and the minimum Rust version.
 
 # Other targets are only type-checked; the C code of dependencies is not compiled for them.
 check_target() { # TARGET CARGO-FLAG…
@@ -15,7 +15,4 @@ check_rust() { # VERSION CARGO-FLAG…
     rustup toolchain install "$1" --profile minimal >/dev/null 2>&1 || missing "rustup cannot install the toolchain" || return
     CARGO_TARGET_DIR=target/msrv cargo "+$1" check -q "${@:2}"
 }
-long builds optional "minimum Rust 1.85" check_rust 1.85.0 -p informer-core -p informer-sim --features operator
-long builds optional "minimum Rust 1.88" check_rust 1.88.0 -p informer-sim --features cel
-long builds optional "minimum Rust 1.89" check_rust 1.89.0 "${adapters[@]}" -p informer-testkit --features http-server,extra-ecdsa
-long builds optional "minimum Rust 1.89, kube" check_rust 1.89.0 "${kube[@]}"
+long builds optional "minimum Rust" check_rust 1.100.0 --workspace --features http-server,extra-ecdsa,cel

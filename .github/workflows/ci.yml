@@ -40,6 +40,10 @@ jobs:
         with:
           # The semver check builds the last release from its commit.
           fetch-depth: 0
+      - run: rustup update stable
+      - uses: actions/setup-python@v5
+        with:
+          python-version-file: .python-version
       # .ci/run needs these two to build and install the real servers.
       - uses: actions/setup-go@v5
         with:
@@ -76,6 +80,7 @@ jobs:
         shell: bash
     steps:
       - uses: actions/checkout@v4
+      - run: rustup update stable
       - uses: Swatinem/rust-cache@v2
       - run: cargo test --locked --no-fail-fast
         timeout-minutes: 70

@@ -2,8 +2,6 @@ module informer.test/peers/client-go
 
 go 1.27.0
 
-toolchain go1.27.3
-
 // The global source of math/rand, from which client-go draws, can be seeded.
 godebug randseednop=0
 

@@ -1,9 +1,9 @@
 module informer.test/peers/controller-runtime
 
-go 1.26.0
+go 1.27.0
 
 require (
-	github.com/go-logr/logr v1.4.3
+	github.com/go-logr/logr v1.4.4
 	k8s.io/api v0.37.2
 	k8s.io/apimachinery v0.37.2
 	k8s.io/client-go v0.37.2

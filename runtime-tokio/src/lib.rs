@@ -166,6 +166,8 @@ pub use informer_runtime::adapters::exports::*;
 
 #[cfg(all(doc, not(doctest)))]
 informer_manual::manual!();
+// Only rustdoc uses it, so Cargo would report it as unused.
+use informer_manual as _;
 
 /// What a typical controller needs: `use informer_tokio::prelude::*;`.
 pub mod prelude {

@@ -42,7 +42,7 @@
 //! A deleted object with finalizers is marked, and is removed by the update that removes the last of them.
 //! Metadata is checked as the real server checks it: names, labels,
 //! annotations, finalizers, owner references. So are CRDs, but their CEL rules only cause a warning, unless the feature
-//! `cel` is on. It evaluates them, transition rules included, and needs Rust 1.88. It does not check their types or cost.
+//! `cel` is on. It evaluates them, transition rules included. It does not check their types or cost.
 //!
 //! Only the API server is simulated: there is no scheduler, kubelet, admission or authorization. Garbage collection is
 //! [optional](Server::enable_garbage_collection). Namespaces need not exist, and deleting one leaves its objects. A deleted Pod

@@ -100,7 +100,7 @@ fn forward(mut client: &TcpStream, state: &State) -> io::Result<()> {
     };
 
     let is_probe = request.contains("?limit=1 ");
-    if is_probe && state.throttled_probes.fetch_update(SeqCst, SeqCst, |left| left.checked_sub(1)).is_ok() {
+    if is_probe && state.throttled_probes.try_update(SeqCst, SeqCst, |left| left.checked_sub(1)).is_ok() {
         return client.write_all(b"HTTP/1.1 429 Too Many Requests\r\nconnection: close\r\ncontent-length: 0\r\n\r\n");
     }
     if let Some(code) = state.schema_status.lock().unwrap().filter(|_| request.contains(" /openapi/")) {

@@ -17,6 +17,8 @@ const MAX_DEPTH: usize = 128;
 /// The memory that the copies made for anchors and aliases may take.
 const MAX_COPIED_BYTES: usize = 64 << 20;
 
+const INCOMPLETE: &str = "the document is incomplete";
+
 pub(crate) fn documents(text: &str) -> Result<Vec<Value>, String> {
     let text = text.trim_start_matches('\u{feff}');
     if text.trim_start().starts_with('{')
@@ -27,13 +29,10 @@ pub(crate) fn documents(text: &str) -> Result<Vec<Value>, String> {
     }
     let mut reader = Reader { parser: Parser::new_from_str(text), line: 1, anchors: BTreeMap::new(), copied: 0 };
     let mut documents = Vec::new();
-    loop {
-        let event = reader.next()?;
-        if matches!(event, Event::StreamEnd) {
-            return Ok(documents);
-        }
+    while let Some(event) = reader.next()? {
         documents.push(reader.node(event, 0)?);
     }
+    Ok(documents)
 }
 
 fn normalize_numbers(value: &mut Value) {
@@ -53,16 +52,20 @@ struct Reader<'a> {
 }
 
 impl<'a> Reader<'a> {
-    fn next(&mut self) -> Result<Event<'a>, String> {
+    /// The start of the next node, or `None` at the end of a collection or of the input.
+    fn next(&mut self) -> Result<Option<Event<'a>>, String> {
         for event in self.parser.by_ref() {
             let (event, span) = event.map_err(|error| error.to_string())?;
             self.line = span.start.line();
+            if event.is_node() {
+                return Ok(Some(event));
+            }
             // The other events are document boundaries and comments.
-            if event.is_node() || matches!(event, Event::SequenceEnd | Event::MappingEnd) {
-                return Ok(event);
+            if matches!(event, Event::SequenceEnd { .. } | Event::MappingEnd { .. }) {
+                break;
             }
         }
-        Ok(Event::StreamEnd)
+        Ok(None)
     }
 
     fn error(&self, cause: impl std::fmt::Display) -> String {
@@ -71,18 +74,18 @@ impl<'a> Reader<'a> {
 
     fn node(&mut self, event: Event<'a>, depth: usize) -> Result<Value, String> {
         self.check_depth(depth)?;
-        let value = if let Event::Scalar(text, style, _, tag) = &event {
+        let value = if let Event::Scalar { value: text, style, tag, .. } = &event {
             scalar::read(text, *style, tag.as_deref()).and_then(|it| it.into_value()).map_err(|it| self.error(it))?
         } else if let Some(id) = event.alias_id() {
             let value = self.anchors.get(&id).cloned().ok_or_else(|| self.error("an anchor contains itself"))?;
             self.count_copy(&value, depth)?;
             value
-        } else if matches!(event, Event::SequenceStart(..)) {
+        } else if matches!(event, Event::SequenceStart { .. }) {
             self.sequence(depth + 1)?
-        } else if matches!(event, Event::MappingStart(..)) {
+        } else if matches!(event, Event::MappingStart { .. }) {
             self.mapping(depth + 1)?
         } else {
-            return Err(self.error("the document is incomplete"));
+            return Err(self.error(INCOMPLETE));
         };
         if let Some(id) = event.anchor_id() {
             self.count_copy(&value, depth)?;
@@ -93,29 +96,22 @@ impl<'a> Reader<'a> {
 
     fn sequence(&mut self, depth: usize) -> Result<Value, String> {
         let mut items = Vec::new();
-        loop {
-            let event = self.next()?;
-            if matches!(event, Event::SequenceEnd) {
-                return Ok(items.into());
-            }
+        while let Some(event) = self.next()? {
             items.push(self.node(event, depth)?);
         }
+        Ok(items.into())
     }
 
     /// A later key replaces an earlier one. Unlike in the YAML specification, that holds for merged keys too.
     fn mapping(&mut self, depth: usize) -> Result<Value, String> {
         let mut fields = Map::new();
-        loop {
-            let event = self.next()?;
-            if matches!(event, Event::MappingEnd) {
-                return Ok(fields.into());
-            }
+        while let Some(event) = self.next()? {
             let is_merge = match event.tag() {
                 Some(tag) => tag.parts() == (scalar::STANDARD_TAGS, "merge"),
-                None => event.scalar() == Some(("<<", ScalarStyle::Plain)),
+                None => matches!(event.scalar(), Some(("<<", ScalarStyle::Plain { .. }))),
             };
             let key = self.key(event, depth)?;
-            let event = self.next()?;
+            let event = self.next()?.ok_or_else(|| self.error(INCOMPLETE))?;
             let value = self.node(event, depth)?;
             if !is_merge {
                 fields.insert(key, value);
@@ -126,10 +122,11 @@ impl<'a> Reader<'a> {
                 fields.extend(source);
             }
         }
+        Ok(fields.into())
     }
 
     fn key(&mut self, event: Event<'a>, depth: usize) -> Result<String, String> {
-        if let Event::Scalar(text, style, _, tag) = &event {
+        if let Event::Scalar { value: text, style, tag, .. } = &event {
             let key = scalar::read(text, *style, tag.as_deref()).and_then(|it| it.into_key());
             if event.anchor_id().is_some() {
                 self.node(event, depth)?;

@@ -50,7 +50,7 @@ pub trait Mapper<T>: Send + Sync + 'static {
 /// The output of a [`Mapper`]: keys, and invalid owner references.
 #[derive(Clone, Debug, Default)]
 pub struct Keys {
-    keys: SmallVec<[Key; 2]>,
+    keys: SmallVec<Key, 2>,
     faults: Vec<OwnerScopeError>,
 }
 
@@ -79,7 +79,7 @@ impl Keys {
 
 impl IntoIterator for Keys {
     type Item = Key;
-    type IntoIter = smallvec::IntoIter<[Key; 2]>;
+    type IntoIter = smallvec::IntoIter<Key, 2>;
 
     fn into_iter(self) -> Self::IntoIter {
         self.keys.into_iter()

@@ -355,10 +355,11 @@ impl<T> DeltaFifo<T> {
             gone.push(Tombstone { key: key.clone(), last: self.newest(key.as_str()).cloned() });
         }
         let alive = self.in_flight.as_ref().filter(|in_flight| in_flight.newest.kind != DeltaKind::Deleted);
-        if let Some(InFlight { key, newest, .. }) = alive {
-            if !keys.contains(key) && self.queued.get(key.as_str()).is_none() {
-                gone.push(Tombstone { key: key.clone(), last: newest.object.last().cloned() });
-            }
+        if let Some(InFlight { key, newest, .. }) = alive
+            && !keys.contains(key)
+            && self.queued.get(key.as_str()).is_none()
+        {
+            gone.push(Tombstone { key: key.clone(), last: newest.object.last().cloned() });
         }
         for object in known.iter() {
             let key = object.key();

@@ -245,10 +245,10 @@ impl Election {
                 self.on_write_failed(now, sent);
             }
         }
-        if mem::take(&mut self.recheck) {
-            if let NextRequest::Due(action, _) = self.step {
-                self.step = NextRequest::Due(action, now);
-            }
+        if mem::take(&mut self.recheck)
+            && let NextRequest::Due(action, _) = self.step
+        {
+            self.step = NextRequest::Due(action, now);
         }
     }
 

@@ -41,11 +41,11 @@ impl CursorHandler {
     }
 
     fn next(&mut self) -> Option<String> {
-        if let (Some(walk), Some(_)) = (&mut self.walk, self.place) {
-            if let Some(place) = walk.advance() {
-                self.place = Some(place);
-                return Some(format!("{:?}", Delivery::Notification(walk.current().clone())));
-            }
+        if let (Some(walk), Some(_)) = (&mut self.walk, self.place)
+            && let Some(place) = walk.advance()
+        {
+            self.place = Some(place);
+            return Some(format!("{:?}", Delivery::Notification(walk.current().clone())));
         }
         self.recall();
         match self.ring.turn()? {

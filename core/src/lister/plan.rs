@@ -14,7 +14,7 @@ use smallvec::SmallVec;
 pub(super) struct Plan<'a, 's> {
     pub(super) origin: Origin<'a, 's>,
     /// The conditions that other indexes test for each candidate.
-    pub(super) clauses: SmallVec<[Clause<'a, 's>; 2]>,
+    pub(super) clauses: SmallVec<Clause<'a, 's>, 2>,
     pub(super) object_tests: ObjectTests<'s>,
 }
 
@@ -26,7 +26,7 @@ impl<'a, 's> Plan<'a, 's> {
         requirements: impl IntoIterator<Item = &'s Requirement>,
     ) -> Self {
         let mut object_tests = ObjectTests::default();
-        let mut clauses = SmallVec::<[Clause<'a, 's>; 2]>::new();
+        let mut clauses = SmallVec::<Clause<'a, 's>, 2>::new();
         if !namespace.is_empty() {
             match Index::of_namespaces(indexes) {
                 Some(index) => clauses.push(Clause { index, condition: Condition::Namespace(namespace) }),
@@ -88,7 +88,9 @@ impl<'a, 's> Plan<'a, 's> {
                     // later.
                     let mut blocks = Blocks::new();
                     index.blocks_with_any_value(|block| blocks.push(block));
-                    object_tests.requirements.extend(Some(requirement).filter(|_| !matches!(span, Span::All)));
+                    if !matches!(span, Span::All) {
+                        object_tests.requirements.push(requirement);
+                    }
                     blocks
                 }
             },
@@ -112,7 +114,7 @@ pub(super) enum Origin<'a, 's> {
     Nothing,
     Everything,
     /// These buckets, which share no slot.
-    Buckets(&'a Index, SmallVec<[u32; 2]>),
+    Buckets(&'a Index, SmallVec<u32, 2>),
     /// The buckets of a label index whose values are in the span, and the requirement that the span came from.
     Holders(&'a Index, Span, &'s Requirement),
 }
@@ -135,7 +137,7 @@ enum Condition<'s> {
 #[derive(Default)]
 pub(super) struct ObjectTests<'s> {
     namespace: Option<&'s str>,
-    requirements: SmallVec<[&'s Requirement; 4]>,
+    requirements: SmallVec<&'s Requirement, 4>,
 }
 
 impl<'s> ObjectTests<'s> {
@@ -163,7 +165,7 @@ impl<'a, 's> Clause<'a, 's> {
     /// Returns an upper bound on the matching slots and where to find them, or `None` if objects outside the index can
     /// match.
     fn origin(self) -> Option<(usize, Origin<'a, 's>)> {
-        let buckets = |found: SmallVec<[u32; 2]>| {
+        let buckets = |found: SmallVec<u32, 2>| {
             let len = found.iter().map(|bucket| self.index.slots_in(*bucket).len()).sum();
             Some((len, Origin::Buckets(self.index, found)))
         };

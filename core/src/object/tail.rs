@@ -24,7 +24,7 @@ const HASH_BYTES: usize = size_of::<u64>();
 const WELL_FORMED: &str = "the bytes were written by `write`";
 
 /// A tail before it is copied into its allocation. Almost every tail fits inline.
-pub(super) type Buffer = SmallVec<[u8; 256]>;
+pub(super) type Buffer = SmallVec<u8, 256>;
 
 /// Encodes a tail.
 ///
@@ -46,32 +46,32 @@ pub(super) fn write(
     let short = u16::try_from(key).ok().filter(|length| *length != LONG);
     let push_key = |tail: &mut Buffer| {
         for part in [namespace.as_bytes(), &b"/"[..slash], name.as_bytes()] {
-            tail.extend_from_slice(part);
+            tail.extend_from_slice_copy(part);
         }
     };
     tail.push(maker);
     match (short, uid.as_uuid()) {
         (Some(length), Some(uuid)) if attachment.is_empty() => {
             tail.reserve_exact(2 + uuid.len() + key + version.len() + HASH_BYTES);
-            tail.extend_from_slice(&length.to_le_bytes());
+            tail.extend_from_slice_copy(&length.to_le_bytes());
             push_key(&mut tail);
-            tail.extend_from_slice(&uuid);
+            tail.extend_from_slice_copy(&uuid);
         }
         (_, _) => {
-            let mut printed = SmallVec::<[u8; 36]>::new();
-            uid.print(|part| printed.extend_from_slice(part.as_bytes()));
+            let mut printed = SmallVec::<u8, 36>::new();
+            uid.print(|part| printed.extend_from_slice_copy(part.as_bytes()));
             let lengths = [key, printed.len(), attachment.len()]
                 .map(|length| u32::try_from(length).expect("a key or uid must be shorter than 4 GiB").to_le_bytes());
             tail.reserve_exact(2 + 12 + printed.len() + key + attachment.len() + version.len() + HASH_BYTES);
-            tail.extend_from_slice(&LONG.to_le_bytes());
-            tail.extend_from_slice(lengths.as_flattened());
+            tail.extend_from_slice_copy(&LONG.to_le_bytes());
+            tail.extend_from_slice_copy(lengths.as_flattened());
             push_key(&mut tail);
-            tail.extend_from_slice(&printed);
-            tail.extend_from_slice(attachment);
+            tail.extend_from_slice_copy(&printed);
+            tail.extend_from_slice_copy(attachment);
         }
     }
-    tail.extend_from_slice(version.as_bytes());
-    tail.extend_from_slice(&hash.map_or(0, ContentHash::to_bits).to_le_bytes());
+    tail.extend_from_slice_copy(version.as_bytes());
+    tail.extend_from_slice_copy(&hash.map_or(0, ContentHash::to_bits).to_le_bytes());
     tail
 }
 

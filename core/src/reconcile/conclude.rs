@@ -74,10 +74,10 @@ impl<'a> Conclude<'a> {
             }
         };
 
-        if let Conclusion::Failed(Verdict::Retry(error)) = &mut self.conclusion {
-            if machine.run.children.has_unreached() {
-                *error = format!("{error}; {NOT_REACHED_ADVICE}");
-            }
+        if let Conclusion::Failed(Verdict::Retry(error)) = &mut self.conclusion
+            && machine.run.children.has_unreached()
+        {
+            *error = format!("{error}; {NOT_REACHED_ADVICE}");
         }
         machine.memory.concluded(machine.clocks.now, self.conclusion.is_failure());
         report_to_plan(machine, &self.conclusion);

@@ -61,10 +61,10 @@ impl Procedure for ReadRestarts {
             let time = last_restart(&pods).min(Some(machine.clocks.unix.as_secs()));
             if *parent == machine.parent.key {
                 self.own = self.own.max(Restarts::Last(time));
-            } else if let Some(fleet) = machine.caches.fleet() {
-                if fleet.state(parent).is_some_and(|state| time > Some(state.since)) {
-                    fleet.with_slots(&mut |slots, _| slots.report_crash(parent.clone()));
-                }
+            } else if let Some(fleet) = machine.caches.fleet()
+                && fleet.state(parent).is_some_and(|state| time > Some(state.since))
+            {
+                fleet.with_slots(&mut |slots, _| slots.report_crash(parent.clone()));
             }
         }
         Poll::Ready(Ok(self.own))

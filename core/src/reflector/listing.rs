@@ -339,10 +339,10 @@ impl Reflector {
     pub(crate) fn list_committed(&mut self, now: Time, attempt: u64) {
         self.cursor.list_committed(attempt);
         self.catch_up.list_committed(attempt);
-        if let State::Listing(listing) = &self.state {
-            if let Some(version) = listing.finished_version(attempt) {
-                self.continue_after_pages(now, version.clone());
-            }
+        if let State::Listing(listing) = &self.state
+            && let Some(version) = listing.finished_version(attempt)
+        {
+            self.continue_after_pages(now, version.clone());
         }
         self.check(now);
     }

@@ -21,7 +21,7 @@ pub(super) enum Piece {
 }
 
 /// The pieces of one chunk. Usually that is one batch of events, or one bookmark.
-type Pieces = SmallVec<[Piece; 2]>;
+type Pieces = SmallVec<Piece, 2>;
 
 impl StreamReader {
     pub(super) fn new(body: Body, frames: WatchParser) -> Self {

@@ -68,10 +68,10 @@ pub(super) fn check_value(value: &str) -> Result<(), LabelError> {
 /// Parses the operand of `>` or `<`. The server requires both a 64-bit decimal and a valid label value, which rules out
 /// a sign.
 pub(super) fn check_number(value: &str) -> Result<i64, LabelError> {
-    if value.bytes().all(|byte| byte.is_ascii_digit()) {
-        if let Ok(number) = value.parse() {
-            return Ok(number);
-        }
+    if value.bytes().all(|byte| byte.is_ascii_digit())
+        && let Ok(number) = value.parse()
+    {
+        return Ok(number);
     }
     let rule = "\">\" and \"<\" compare with an integer from 0 to 9223372036854775807";
     Err(LabelError { part: LabelPart::Number, text: value.to_string(), rule: Cow::Borrowed(rule) })

@@ -15,7 +15,7 @@ const CHUNK_SHIFT: u32 = CHUNK.ilog2();
 const PAGE_SHIFT: u32 = u16::BITS - CHUNK_SHIFT;
 
 /// A list of blocks. Up to 32 need no allocation.
-pub(crate) type Blocks = SmallVec<[Block; 32]>;
+pub(crate) type Blocks = SmallVec<Block, 32>;
 
 /// Some slots of one chunk.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

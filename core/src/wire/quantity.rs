@@ -119,7 +119,7 @@ fn split(text: &str) -> Option<(&str, Suffix)> {
 /// Divides by `base` while that is exact. Returns the quotient, and how often it has divided.
 fn divide_out(mut number: u128, base: u128, max_power: usize) -> (u128, usize) {
     let mut power = 0;
-    while power < max_power && number % base == 0 {
+    while power < max_power && number.is_multiple_of(base) {
         number /= base;
         power += 1;
     }

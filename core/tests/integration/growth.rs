@@ -59,7 +59,7 @@ fn indexed() -> Store<usize> {
     store
         .add_index(IndexDef::new("several", move |n: &Obj<usize>| (0..5).map(|m| value(**n + m)).collect::<Vec<_>>()))
         .unwrap();
-    store.add_index(IndexDef::new("some", |n: &Obj<usize>| (**n % 3 == 0).then_some(**n))).unwrap();
+    store.add_index(IndexDef::new("some", |n: &Obj<usize>| (**n).is_multiple_of(3).then_some(**n))).unwrap();
     store
 }
 
@@ -143,7 +143,7 @@ fn runs_that_have_ended_take_no_memory() {
 /// A filter and an acknowledged stream forget an object once it is deleted.
 #[test]
 fn handlers_forget_deleted_objects() {
-    let mut filter = Filter::new(7, |n: &Obj<usize>| **n % 2 == 0);
+    let mut filter = Filter::new(7, |n: &Obj<usize>| (**n).is_multiple_of(2));
     let mut items = Acknowledged::new(QueueConfig::new(7));
     let mut store = Store::new(7);
     leaves_nothing(|n| {

@@ -188,7 +188,7 @@ fn a_change_that_is_fed_reaches_its_handler_without_an_allocation() {
             Obj::new(key, Uid::new("u"), Version::new(&version.to_string()), version)
         };
         let mut store = Store::new(7);
-        [IndexDef::namespace(), IndexDef::new("parity", |n: &Obj<usize>| **n % 2 == 0)]
+        [IndexDef::namespace(), IndexDef::new("parity", |n: &Obj<usize>| (**n).is_multiple_of(2))]
             .into_iter()
             .take(indexes)
             .for_each(|index| store.add_index(index).unwrap());

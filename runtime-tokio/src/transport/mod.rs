@@ -312,7 +312,7 @@ mod tests {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let config = Config::from_url(&format!("http://{}", listener.local_addr().unwrap())).unwrap();
         tokio::spawn(async move {
-            for number in 0.. {
+            for number in 0..usize::MAX {
                 tokio::spawn(serve(listener.accept().await.unwrap().0, number));
             }
         });

@@ -22,7 +22,7 @@ where
 {
     let (listener, addr) = listen().await;
     tokio::spawn(async move {
-        for number in 0.. {
+        for number in 0..usize::MAX {
             let (stream, _) = listener.accept().await.unwrap();
             tokio::spawn(serve(number, Peer(stream)));
         }

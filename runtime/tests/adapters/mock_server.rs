@@ -37,7 +37,7 @@ impl MockServer {
         params.distinguished_name.push(DnType::CommonName, "mock CA");
         let ca = params.self_signed(&key).unwrap();
         let issuer = Issuer::new(params, key);
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = Arc::new(rustls_ring_provider());
         let mut roots = RootCertStore::empty();
         roots.add(ca.der().clone()).unwrap();
         let clients =
@@ -117,4 +117,10 @@ fn serve(stream: impl Read + Write, respond: impl Fn(Request) -> (u16, Value)) -
         )?;
         stream.get_mut().flush()?;
     }
+}
+
+/// The provider that rustls has for ring. It shares no code of ours with the built-in provider.
+#[expect(deprecated, reason = "the tests need no post-quantum key exchange")]
+pub(crate) fn rustls_ring_provider() -> rustls::crypto::CryptoProvider {
+    rustls::crypto::ring::default_provider()
 }

@@ -101,9 +101,9 @@ fn key_is_read_whatever_its_pem_label() {
         let pem = fixture(name);
         let ca = fixture(&format!("{name}-ca"));
         for wrong in ["PRIVATE", "RSA PRIVATE", "EC PRIVATE", "ECDSA PRIVATE"] {
-            for provider in [built_in(), ring::default_provider()] {
+            for provider in [built_in(), rustls_ring_provider()] {
                 let config = trusting(&ca).with_client_certificate(&*pem, pem.replace(label, wrong));
-                connect(&config.with_crypto_provider(provider), server(ring::default_provider(), &pem, &ca)).unwrap();
+                connect(&config.with_crypto_provider(provider), server(rustls_ring_provider(), &pem, &ca)).unwrap();
             }
         }
     }
@@ -127,7 +127,7 @@ fn p521_and_ecdsa_with_sha512_work_and_still_reject_a_wrong_ca() {
 #[test]
 fn provider_without_sha512_names_the_feature() {
     let (pem, ca) = (fixture("p384-sha512"), fixture("p384-sha512-ca"));
-    let config = trusting(&ca).with_crypto_provider(ring::default_provider());
+    let config = trusting(&ca).with_crypto_provider(rustls_ring_provider());
     let error = explain(&connect(&config, server(built_in(), &pem, &ca)).unwrap_err());
     assert!(error.contains("extra-ecdsa"), "{error}");
 }

@@ -9,6 +9,7 @@ mod provider;
 
 use informer_runtime::client::config::{Config, Secret};
 use informer_runtime::client::transport::tls::{explain, server_name};
+use mock_server::rustls_ring_provider;
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair, date_time_ymd,
 };
@@ -74,7 +75,7 @@ impl Server {
         clients: Option<&Authority>,
         versions: &[&'static rustls::SupportedProtocolVersion],
     ) -> Self {
-        let provider = Arc::new(ring::default_provider());
+        let provider = Arc::new(rustls_ring_provider());
         let builder = rustls::ServerConfig::builder_with_provider(Arc::clone(&provider))
             .with_protocol_versions(versions)
             .unwrap();

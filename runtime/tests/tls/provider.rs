@@ -69,7 +69,7 @@ fn every_suite_and_group_interoperates_and_rejects_damaged_records() {
         let config = trusting(&ca).with_client_certificate(&*pem, &*pem);
         for (&group, damage) in ring::ALL_KX_GROUPS.iter().cycle().zip(damages) {
             let theirs =
-                CryptoProvider { cipher_suites: vec![suite], kx_groups: vec![group], ..ring::default_provider() };
+                CryptoProvider { cipher_suites: vec![suite], kx_groups: vec![group], ..rustls_ring_provider() };
             let [mut client, mut server] = connect(&config, server(theirs, &pem, &ca)).unwrap();
             assert_eq!(client.negotiated_cipher_suite().unwrap().suite(), suite.suite());
             assert_eq!(receive(&mut server, &send(&mut client, &data)).unwrap(), data);
@@ -91,7 +91,7 @@ fn p384_and_ed25519_keys_sign_and_verify() {
         let certificate = CertificateParams::new(["127.0.0.1".into()]).unwrap().signed_by(&key, &ca.issuer).unwrap();
         let pem = certificate.pem() + &key.serialize_pem();
         let config = trusting(&ca.pem).with_client_certificate(&*pem, &*pem);
-        let [_, server] = connect(&config, server(ring::default_provider(), &pem, &ca.pem)).unwrap();
+        let [_, server] = connect(&config, server(rustls_ring_provider(), &pem, &ca.pem)).unwrap();
         assert_eq!(server.peer_certificates().unwrap()[0], *certificate.der());
     }
 }
@@ -107,9 +107,9 @@ fn explicit_provider_wins_over_the_process_default() {
     let config = trusting(&fixture("rsa-ca"));
     let used = |config: &Config| config.tls_config().unwrap().unwrap().crypto_provider().clone();
     used(&config);
-    ring::default_provider().install_default().expect("we install no default");
+    rustls_ring_provider().install_default().expect("we install no default");
     assert!(Arc::ptr_eq(&used(&config), CryptoProvider::get_default().unwrap()));
-    let explicit = Arc::new(ring::default_provider());
+    let explicit = Arc::new(rustls_ring_provider());
     assert!(Arc::ptr_eq(&used(&config.with_crypto_provider(explicit.clone())), &explicit));
 }
 

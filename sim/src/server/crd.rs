@@ -123,10 +123,10 @@ impl Server {
 
     /// Continues the deletion of the CRD of table `at`, if it was waiting and the table is now empty.
     pub(super) fn clean_up(&mut self, at: usize) {
-        if self.tables[at].objects().is_empty() {
-            if let Some(definition) = self.waiting_definition(at).cloned() {
-                self.finish_cleanup(&definition);
-            }
+        if self.tables[at].objects().is_empty()
+            && let Some(definition) = self.waiting_definition(at).cloned()
+        {
+            self.finish_cleanup(&definition);
         }
     }
 

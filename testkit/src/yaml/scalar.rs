@@ -17,7 +17,7 @@ pub(super) enum Scalar {
 
 pub(super) fn read(text: &str, style: ScalarStyle, tag: Option<&Tag>) -> Result<Scalar, &'static str> {
     let Some(tag) = tag else {
-        return Ok(if style == ScalarStyle::Plain { plain(text) } else { Scalar::String(text.into()) });
+        return Ok(if matches!(style, ScalarStyle::Plain { .. }) { plain(text) } else { Scalar::String(text.into()) });
     };
     match (tag.suffix_in_namespace(STANDARD_TAGS).as_deref(), plain(text)) {
         (Some("null"), scalar @ Scalar::Null)

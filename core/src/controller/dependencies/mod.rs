@@ -86,7 +86,7 @@ pub struct Dependencies {
     indexes: BTreeMap<String, usize>,
     selectors: SelectorIndex,
     /// The queries of each key.
-    by_key: HashMap<Key, SmallVec<[Arc<Query>; 2]>, FixedState>,
+    by_key: HashMap<Key, SmallVec<Arc<Query>, 2>, FixedState>,
 }
 
 impl Dependencies {
@@ -193,7 +193,7 @@ impl Dependencies {
         keys: &mut Vec<Key>,
     ) {
         // The hashes of the queries that may return the object: by its key, by an index, or by its labels.
-        let mut hashes = SmallVec::<[u64; 4]>::new();
+        let mut hashes = SmallVec::<u64, 4>::new();
         hashes.push(self.hasher.hash_one(object.as_str()));
         for name in self.indexes.keys() {
             index_values(name, &mut |value| hashes.push(self.hasher.hash_one((name, value))));

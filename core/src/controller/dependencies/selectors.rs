@@ -105,7 +105,7 @@ impl SelectorIndex {
     }
 
     /// The nodes whose requirements an object meets.
-    pub(super) fn reached(&self, namespace: &str, object: &impl Meta) -> SmallVec<[Node; 8]> {
+    pub(super) fn reached(&self, namespace: &str, object: &impl Meta) -> SmallVec<Node, 8> {
         // A breadth-first search from two roots: that of all namespaces, and that of the object's.
         let mut nodes = SmallVec::new();
         nodes.push(self.hasher.hash_one(""));

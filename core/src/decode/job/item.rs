@@ -38,10 +38,10 @@ impl<T> ItemDecoder<'_, T> {
         let known = cached.slot();
 
         // An unchanged object is filtered too, because it may come from saved state.
-        if let Some(filter) = &self.codec.filter {
-            if let Some(excluded) = job.excluded_by(filter, index, self.guard) {
-                return excluded.into_item(known);
-            }
+        if let Some(filter) = &self.codec.filter
+            && let Some(excluded) = job.excluded_by(filter, index, self.guard)
+        {
+            return excluded.into_item(known);
         }
         if let Cached::Same(slot) = cached {
             return Item::Unchanged(slot);

@@ -107,10 +107,10 @@ impl Model {
         }
         let newest = |deltas: &[ModelDelta]| deltas.last().unwrap().version;
         let mut gone: Vec<(u8, u32)> = self.queue.iter().map(|entry| (entry.0, newest(&entry.1))).collect();
-        if let Some((key, deltas, _)) = self.in_flight.as_ref().filter(|in_flight| !self.is_queued(in_flight.0)) {
-            if !deltas.last().unwrap().is_deletion() {
-                gone.push((*key, newest(deltas)));
-            }
+        if let Some((key, deltas, _)) = self.in_flight.as_ref().filter(|in_flight| !self.is_queued(in_flight.0))
+            && !deltas.last().unwrap().is_deletion()
+        {
+            gone.push((*key, newest(deltas)));
         }
         let idle = |key: u8| !self.is_queued(key) && !self.is_in_flight(key);
         gone.extend(self.known.iter().map(|(key, version)| (*key, *version)).filter(|(key, _)| idle(*key)));

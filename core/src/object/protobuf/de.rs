@@ -38,7 +38,7 @@ pub(super) enum Mode {
 pub(super) struct Nulls {
     /// The member that is being read, if it is `null`.
     current: Cell<Option<FieldName>>,
-    rejected: RefCell<SmallVec<[FieldName; 4]>>,
+    rejected: RefCell<SmallVec<FieldName, 4>>,
     /// Set beside the error, which user code may turn into a default.
     retry: Cell<Option<Retry>>,
 }

@@ -105,7 +105,7 @@ impl<'a> Repeated<'a> {
 pub(super) struct Members<'a> {
     cursor: Cursor<'a>,
     /// The messages around the current inline struct.
-    parents: SmallVec<[Cursor<'a>; 2]>,
+    parents: SmallVec<Cursor<'a>, 2>,
     api_version: Option<&'static str>,
     kind: Option<&'static str>,
 }

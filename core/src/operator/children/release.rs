@@ -172,10 +172,12 @@ fn preserve(body: &mut Value, live: &Value, owned: FieldSet<'_>, path: &[String]
                 preserve(&mut list[*position], item, owned.child(element.unwrap_or_default()), rest);
             }
         }
-    } else if body.is_object() && !rest.is_empty() && has_field(&live[segment], rest) {
-        if let Some(own) = enter(body, segment, live) {
-            preserve(own, &live[segment], owned.field(segment), rest);
-        }
+    } else if body.is_object()
+        && !rest.is_empty()
+        && has_field(&live[segment], rest)
+        && let Some(own) = enter(body, segment, live)
+    {
+        preserve(own, &live[segment], owned.field(segment), rest);
     }
 }
 

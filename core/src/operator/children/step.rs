@@ -218,10 +218,10 @@ impl Desired {
             return None;
         }
         // A child that outlives its parent has no owner reference to show that it still has one.
-        if let Relation::EarlierParent(Marker { keep: true, parent_uid, .. }) = *relation {
-            if facts.deleted_parent != Some(parent_uid) {
-                return Some(ChildStep::CheckFormerParent(parent_uid.into()));
-            }
+        if let Relation::EarlierParent(Marker { keep: true, parent_uid, .. }) = *relation
+            && facts.deleted_parent != Some(parent_uid)
+        {
+            return Some(ChildStep::CheckFormerParent(parent_uid.into()));
         }
         // The owner may be missing because this parent was deleted with the orphan policy.
         (!facts.is_parent_confirmed).then_some(ChildStep::ConfirmParent)

@@ -332,7 +332,7 @@ fn teardown_and_cleanup_delete_the_children() {
 
 /// Two parents come, go and hide, and their children are deleted and restored, while requests fail.
 fn random_history(seed: u64) {
-    let setup = Setup { parents: 2, has_filter: true, prunes_other_namespaces: seed % 2 == 0, ..setup() };
+    let setup = Setup { parents: 2, has_filter: true, prunes_other_namespaces: seed.is_multiple_of(2), ..setup() };
     let mut world = World::new(seed, setup);
     let stranger = world.server.store(&copy(2), copy(2).header());
     let mut wanted = vec![copy(0), database()];

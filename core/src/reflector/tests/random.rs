@@ -195,12 +195,12 @@ pub(super) fn strategy() -> impl Strategy<Value = ListStrategy> {
 /// Half of the informers probe after seconds, so that these short runs reach a probe. A third use `DeltaFifo`.
 fn config_of(strategy: ListStrategy, seed: u64) -> InformerConfig {
     let mut config = config(strategy);
-    if seed % 2 == 0 {
+    if seed.is_multiple_of(2) {
         config.reflector.tuning.version_probe = Duration::from_secs(3);
     }
     config.reflector.allow_stale_first_list = seed % 5 < 2;
     config.reflector.lists_first = seed % 7 < 3;
-    if seed % 3 == 0 {
+    if seed.is_multiple_of(3) {
         config.queue = QueueKind::DeltaFifo;
     }
     config

@@ -11,7 +11,7 @@ use core::fmt;
 use smallvec::SmallVec;
 
 /// The values of an object in each index whose function computes some.
-pub(crate) type AllValues = SmallVec<[Values; 2]>;
+pub(crate) type AllValues = SmallVec<Values, 2>;
 
 /// The index functions of one informer at one time. Cheap to clone.
 pub struct Indexers<T> {

@@ -12,7 +12,7 @@ use alloc::vec::Vec;
 /// The slots of one page. A page is 1 KiB: an index over few objects costs no more.
 const PAGE: usize = 256;
 
-const _: () = assert!(PAGE % CHUNK == 0, "`slots_in_any` needs whole store chunks");
+const _: () = assert!(PAGE.is_multiple_of(CHUNK), "`slots_in_any` needs whole store chunks");
 
 /// The bucket numbers of each slot.
 #[derive(Clone, Default)]
@@ -61,7 +61,7 @@ impl Memberships {
 
     /// Passes the slots that are in any bucket to `each`, as one block per chunk of the store.
     pub(super) fn slots_in_any(&self, mut each: impl FnMut(Block)) {
-        let chunks = self.pages.iter().flat_map(|page| page.chunks_exact(CHUNK));
+        let chunks = self.pages.iter().flat_map(|page| page.as_chunks::<CHUNK>().0);
         for (number, entries) in (0..).zip(chunks) {
             // The chunk's first slot becomes the lowest bit.
             let is_member = entries.iter().rev().map(|entry| u64::from(*entry != Packed::NONE));

@@ -51,7 +51,7 @@ use postings::Postings;
 use smallvec::SmallVec;
 
 /// The bucket numbers of one object. Up to four need no allocation.
-type BucketNumbers = SmallVec<[u32; 4]>;
+type BucketNumbers = SmallVec<u32, 4>;
 
 /// One index of a store.
 #[derive(Clone)]
@@ -191,7 +191,7 @@ impl Index {
     /// Moves `slot` into the buckets `new`, which are sorted, and out of all others. Removes buckets that become empty.
     /// This is client-go's `updateIndices`.
     fn move_to(&mut self, slot: Slot, new: &[u32]) {
-        let old = BucketNumbers::from_slice(self.memberships.of(slot));
+        let old = BucketNumbers::from(self.memberships.of(slot));
         if *old == *new {
             return;
         }

@@ -43,7 +43,7 @@ pub(crate) enum Postings {
 #[derive(Clone, Default)]
 pub(crate) struct Flat {
     /// In ascending order. Four pages, which cover 262,144 slots, need no allocation.
-    pages: SmallVec<[FlatPage; 4]>,
+    pages: SmallVec<FlatPage, 4>,
     lows: Vec<u16>,
 }
 

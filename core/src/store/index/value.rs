@@ -147,7 +147,7 @@ pub trait IndexValues {
 }
 
 /// The values of one object in one index. Most objects have one.
-pub type Values = SmallVec<[ValueText; 1]>;
+pub type Values = SmallVec<ValueText, 1>;
 
 /// The string form of one index value. Short strings are stored inline.
 #[derive(Clone)]
@@ -226,7 +226,7 @@ impl<V: IndexValue> IndexValues for V {
             type_name::<V>(),
             V::to_text(self.borrow()),
         );
-        SmallVec::from_buf([V::to_text(self.borrow()).into()])
+        SmallVec::from([V::to_text(self.borrow()).into()])
     }
 }
 
@@ -234,7 +234,7 @@ impl IndexValues for &'static str {
     type Value = String;
 
     fn into_values(self) -> Values {
-        SmallVec::from_buf([self.into()])
+        SmallVec::from([self.into()])
     }
 }
 

@@ -132,7 +132,7 @@ fn poll_merge<C: Connections>(
     Poll::Ready(Ok(()))
 }
 
-/// A separate function, because Rust 1.89 cannot prove this future `Send` inside an async block.
+/// A separate function, because rustc cannot prove this future `Send` inside an async block.
 fn send_to_sink<'a, C: Connections>(
     connections: &'a C,
     outgoing: &'a Outgoing,

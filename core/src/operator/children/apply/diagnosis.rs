@@ -91,10 +91,12 @@ impl Apply<'_> {
 
     pub(super) fn diagnose(&mut self, RefusedApply { body, refusal }: RefusedApply) -> ApplyStep {
         let key = self.diagnosis_key();
-        if let Some(cached) = &self.history.memory.diagnosis {
-            if cached.key == key && cached.refusal.is_like(&refusal) && self.now < cached.expires {
-                return self.act_on(cached.diagnosis.clone());
-            }
+        if let Some(cached) = &self.history.memory.diagnosis
+            && cached.key == key
+            && cached.refusal.is_like(&refusal)
+            && self.now < cached.expires
+        {
+            return self.act_on(cached.diagnosis.clone());
         }
 
         let live = self.stored();

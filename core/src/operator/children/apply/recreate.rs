@@ -18,10 +18,10 @@ use serde_json::Value;
 
 impl Apply<'_> {
     pub(super) fn recreate(&mut self, change: ImmutableChange, dependents: Dependents) -> ApplyStep {
-        if dependents == Dependents::Orphan {
-            if let Some(why) = stranded_pods(&change.selector, self.stored()) {
-                return ApplyStep::Fail(ApplyFailure::NotRecreated(why));
-            }
+        if dependents == Dependents::Orphan
+            && let Some(why) = stranded_pods(&change.selector, self.stored())
+        {
+            return ApplyStep::Fail(ApplyFailure::NotRecreated(why));
         }
         let state = RecreateState::CheckingReplacement(change, dependents);
         self.send(State::Recreate(state), ApplyRequest::DryRunCreate(self.new_object()))

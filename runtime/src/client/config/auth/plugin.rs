@@ -27,7 +27,6 @@ pub(crate) struct Plugin {
 }
 
 /// Where a credential is fetched from.
-#[cfg_attr(shuttle, expect(clippy::large_enum_variant, reason = "only shuttle's mutex is large"))]
 pub(crate) enum PluginKind {
     Exec(Exec),
     Oidc(Oidc),

@@ -90,7 +90,7 @@ fn parse_yaml(text: &str) -> Result<Document, ConfigError> {
     };
     match serde_saphyr::from_str_with_options::<Option<Document>>(text, options) {
         Ok(document) => Ok(document.unwrap_or_default()),
-        Err(serde_saphyr::Error::Budget { .. }) => {
+        Err(error) if error.budget_breach().is_some() => {
             Err(syntax("is nested too deeply or has too many values for a kubeconfig; is it the right file?".into()))
         }
         Err(error) => {

@@ -106,8 +106,7 @@ pub struct Tuning {
     /// The maximum number of pages in one list. Default: 100,000.
     pub pages: u32,
     /// If a streaming list delivers neither an initial object nor its end marker for this long, all further lists are
-    /// paged. Applies only to [`ListStrategy::Auto`](super::ListStrategy::Auto). A watch event that stalls halfway for
-    /// this long is reported as a proxy's buffering. Default: 15 s.
+    /// paged. Applies only to [`ListStrategy::Auto`](super::ListStrategy::Auto). Default: 15 s.
     pub streaming_stall: Duration,
     /// The delay between two lists of a resource that cannot be watched, plus up to a quarter of jitter. Never less
     /// than `pace`. Default: 30 s.

@@ -27,6 +27,10 @@ use crate::wire::{Control, ItemKind, RawBatch, RawItem, Status};
 use alloc::format;
 use alloc::vec::Vec;
 
+/// A longer pause inside a frame is reported as a proxy's buffering. A leader's renewals fill nginx's buffer about every
+/// 10 s. Over HTTP/2 that also releases the headers of the other watches, so this pause is then the only early sign.
+const STALLED_FRAME: Duration = Duration::from_secs(5);
+
 /// An open watch, and what it has received so far.
 pub(super) struct Watching {
     pub(super) exchange: Exchange,
@@ -99,7 +103,7 @@ impl Reflector {
     /// Parses a prefix of `bytes` and handles its frames. Returns true if more may be parsed without new input.
     pub(super) fn watching_body(&mut self, now: Time, mut watching: Watching, bytes: &mut &[u8]) -> bool {
         // The server writes each frame at once, so the rest of this one has waited in a proxy's buffer.
-        let has_stalled = watching.exchange.last_silence >= self.config.tuning.streaming_stall;
+        let has_stalled = watching.exchange.last_silence >= STALLED_FRAME;
         if has_stalled && watching.reader.is_inside_frame() && !watching.was_buffered {
             watching.was_buffered = true;
             self.effects.push_back(Effect::WatchBuffered);

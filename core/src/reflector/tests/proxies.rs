@@ -51,7 +51,7 @@ impl World {
 #[test]
 fn event_that_stalls_halfway_is_reported_as_buffering() {
     let line = event("MODIFIED", "a", "6");
-    for (split, pause, warns) in [(10, 15_000, true), (10, 14_000, false), (line.len(), 15_000, false)] {
+    for (split, pause, warns) in [(10, 5_000, true), (10, 4_000, false), (line.len(), 15_000, false)] {
         let mut world = World::watching();
         world.body(&line[..split]);
         world.pass(pause);

@@ -197,7 +197,7 @@ fn discovery_follows_redirects_but_not_to_http_or_for_ever() {
 
 #[test]
 fn requests_to_the_issuer_have_the_user_agent() {
-    for custom in [None, Some("site-operator/1.0")] {
+    for custom in [None, Some("site-operator/1.0"), Some("opérateur/1.0")] {
         let issuer = issuer();
         let (_path, mut config) = load(&kubeconfig(&issuer, EXPIRED, "MARKED+1"));
         if let Some(custom) = custom {

@@ -184,7 +184,7 @@ impl Outgoing {
 /// The `User-Agent` header, or the reason why it is invalid.
 pub(super) fn user_agent(config: &Config) -> Result<HeaderValue, &'static str> {
     let name = config.user_agent.as_deref().unwrap_or(concat!("informer/", env!("CARGO_PKG_VERSION")));
-    HeaderValue::from_str(name).map_err(|_| "the user agent contains a control character")
+    HeaderValue::from_bytes(name.as_bytes()).map_err(|_| "the user agent contains a control character")
 }
 
 /// A `Bearer` or `Basic` header value that `Debug` hides.

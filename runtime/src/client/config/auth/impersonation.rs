@@ -49,8 +49,9 @@ impl Impersonation {
             fields.extend(values.iter().map(|value| (format!("extra-{}", utf8_percent_encode(key, RESERVED)), value)));
         }
         let header = |(name, value): (String, &String)| {
-            let header =
-                HeaderName::try_from(format!("impersonate-{name}")).ok().zip(HeaderValue::from_str(value).ok());
+            let header = HeaderName::try_from(format!("impersonate-{name}"))
+                .ok()
+                .zip(HeaderValue::from_bytes(value.as_bytes()).ok());
             header.ok_or_else(|| credential_error(format!("the impersonated {name} is not valid in an HTTP header")))
         };
         fields.into_iter().map(header).collect()

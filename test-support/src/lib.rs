@@ -25,7 +25,7 @@ pub use listener::{Acceptor, free_address, listen};
 pub use metrics::sample;
 pub use mock_proxy::MockProxy;
 pub use process::Process;
-pub use programs::build_programs;
+pub use programs::{build_programs, profile_folder};
 pub use proxy::{Network, Proxy, Struck};
 pub use relay::{Relay, splice, splice_in_turns};
 pub use replica::{Exit, Replica};

@@ -3,10 +3,15 @@
 use std::path::PathBuf;
 use std::process::Command;
 
+/// The folder of the running test's profile, such as `target/debug`.
+pub fn profile_folder() -> PathBuf {
+    let test = std::env::current_exe().expect("the test has a path");
+    test.ancestors().nth(5).expect("a test is in PROFILE/build/PACKAGE/HASH/out").into()
+}
+
 /// Builds these targets, and returns the folder of the programs.
 pub fn build_programs(targets: &[&str]) -> PathBuf {
-    let test = std::env::current_exe().expect("the test has a path");
-    let folder = test.ancestors().nth(3).expect("a test is in target/PROFILE/deps").join("debug");
+    let folder = profile_folder().with_file_name("debug");
     // `.ci/run` has built them, and Cargo would wait here for the lock that its other steps hold.
     if std::env::var_os("INFORMER_PROGRAMS_ARE_BUILT").is_some() {
         return folder;

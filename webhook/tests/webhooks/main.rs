@@ -79,8 +79,7 @@ fn create_with_kubectl(cluster: &Cluster, object: &Value) -> Result<String, Stri
 fn example(line: &str) -> Command {
     let mut words = line.split(' ');
     let name = words.next().unwrap();
-    let mut command =
-        Command::new(std::env::current_exe().unwrap().ancestors().nth(2).unwrap().join("examples").join(name));
+    let mut command = Command::new(test_support::profile_folder().join("examples").join(name));
     command.args(words);
     command
 }

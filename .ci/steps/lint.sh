@@ -12,7 +12,7 @@ long builds step "clippy, adapters without kube or main" env K8S_OPENAPI_ENABLED
 if_changed 'runtime/*schedules*' step "clippy, schedules" cargo clippy -q -p informer-runtime --features async,operator --lib --profile test -- --cfg shuttle -D warnings
 # Naming an example turns on the features of the dev-dependencies, so this reuses all of clippy's dependencies.
 step "docs" env RUSTDOCFLAGS="-D warnings" cargo doc -q --no-deps --workspace --lib --bin informer --example recovery
-long builds step "docs, without kube" env RUSTDOCFLAGS="-D warnings" cargo doc -q --no-deps --features operator
+long builds step "docs, without kube" env RUSTDOCFLAGS="-D warnings" cargo doc -q --no-deps
 long builds step "docs, without async code" env RUSTDOCFLAGS="-D warnings" cargo doc -q --no-deps -p informer-runtime -p informer-blocking --features operator
 long builds step "docs, as on docs.rs" .ci/docs-rs
 

@@ -13,6 +13,9 @@ pub mod reconcile;
 pub mod target;
 pub mod world;
 
+// Not a dev-dependency, so that a plain `cargo doc` has its feature `operator`, to whose types its front page links.
+use informer_smol as _;
+
 #[cfg(doctest)]
 mod manual;
 #[cfg(test)]

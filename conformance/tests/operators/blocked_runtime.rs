@@ -155,11 +155,17 @@ fn slow_runtime_that_is_stuck_for_a_minute_loses_the_leases_and_writes_nothing_a
         let cluster = Cluster::real().unwrap();
         let (blocker, release) = Blocker::new("first");
         let mut stuck = start_blocked(&cluster, start, &blocker);
-        let standby = on_tokio(&cluster, &Blocker::new("second").0);
+        let mut standby = on_tokio(&cluster, &Blocker::new("second").0);
         sleep(Duration::from_secs(55));
         assert!(stuck.handle.is_leader() && !standby.handle.is_leader());
 
-        eventually("the standby takes over", || leases_of(&cluster, "second") == 3);
+        eventually("the standby takes over", || {
+            assert!(!standby.is_finished(), "the standby has stopped: {:?}", standby.join());
+            match leases_of(&cluster, "second") {
+                3 => Ok(()),
+                _ => Err(format!("{:#}", json!(cluster.list("leases").unwrap()))),
+            }
+        });
         drop(release);
         assert!(matches!(stuck.join(), Err(ManagerError::LeaseLost { cause: End::Expired, .. })));
         assert_eq!(writes_of(&cluster, "first"), 0);

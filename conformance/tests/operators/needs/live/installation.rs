@@ -123,6 +123,8 @@ fn example_runs_under_the_manifests_that_its_command_prints() {
         let mut arguments: Vec<String> = serde_json::from_value(pod["containers"][0]["args"].clone()).unwrap();
         assert_eq!(arguments.pop().unwrap(), "--listen=:8080");
         let log = admin.with_file_name(format!("{own}.log"));
+        // In a Pod, the operator does not search other namespaces for its Lease, and its role does not allow that.
+        arguments.push("--allow-other-installations".into());
         let mut command = example(&kubeconfig_of(own, "app-operator"));
         command.args(arguments).stderr(std::fs::File::create(&log).unwrap());
         let process = Process(command.spawn().unwrap());

@@ -203,14 +203,14 @@ fn repair_removes_nothing_for_a_limit_or_a_denial() {
         &ours,
         &[("/spec/tags/theirs", json!("")), ("/spec/hosts/-", json!("theirs")), ("/spec/source/path", json!("/"))],
     );
-    let mut spec = scene.stored(&ours)["spec"].take();
+    let spec = scene.stored(&ours)["spec"].take();
     for change in [("/spec/tags/b", json!("")), ("/spec/hosts", json!(["a", "b"]))] {
         assert_refused(scene.want(&[with(ours.clone(), &[change])]), ErrorKind::Invalid, "too many");
         assert_eq!(scene.stored(&ours)["spec"], spec);
     }
-    // A rule of exclusion does show a conflict.
-    scene.reach(&[with(ours.clone(), &[("/spec/source/url", json!("u"))])]);
-    spec["source"] = json!({"url": "u"});
+    // A CRD's rule may tie our field to an administrator's on purpose.
+    let with_url = with(ours.clone(), &[("/spec/source/url", json!("u"))]);
+    assert_refused(scene.want(&[with_url]), ErrorKind::Invalid, "exclude each other");
     assert_eq!(scene.stored(&ours)["spec"], spec);
 
     scene.reach(&[deployment()]);

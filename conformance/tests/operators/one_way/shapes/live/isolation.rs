@@ -197,7 +197,8 @@ fn failed_apply_costs_nothing_that_the_reconciler_has_not_reached() {
     state(json!({"namespaces": ["absent", one, two], "breaks": true}), "prune_other_namespaces");
     assert!(has_policy(&one) && has_label(&one));
     state(json!({"namespaces": ["absent", one], "breaks": false, "labelFirst": true}), "prune_other_namespaces");
-    assert!(has_policy(&two) && !has_label(&two));
+    // The library cannot tell this loop from one that a failed shared apply has ended early.
+    assert!(has_policy(&two) && has_label(&two));
     state(json!({"namespaces": [one, two], "labelFirst": false, "invalidIn": one}), "INVALID");
     assert!(has_label(&one) && has_label(&two));
     running.stop().unwrap();

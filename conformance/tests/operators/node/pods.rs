@@ -330,7 +330,9 @@ fn old_role_gets_one_warning_and_a_later_grant_is_used() {
     let operator = namespace.operator("1").controller(declare);
     namespace.install(&operator);
     let mut role = namespace.get(&format!("role/{}", namespace.name));
-    role["rules"].as_array_mut().unwrap().retain(|rule| rule["apiGroups"][0] != "");
+    // Without the rule for claims, which protects data, the replica would not be ready.
+    let is_kept = |rule: &Value| rule["apiGroups"][0] != "" || rule["resources"] == json!(["persistentvolumeclaims"]);
+    role["rules"].as_array_mut().unwrap().retain(is_kept);
     namespace.apply(role);
     let replica = namespace.start(&operator);
     namespace.apply_db("a", json!({"children": [workload("StatefulSet", "a", &missing_image())]}));

@@ -6,6 +6,7 @@ use informer_core::Obj;
 use informer_core::listener::{Batches, Cause, DEFAULT_LIMIT, Notification, Overflow, Ring};
 
 const KEYS: u64 = 10_000;
+const COALESCE: Overflow = Overflow::Coalesce { limit: DEFAULT_LIMIT };
 
 /// Returns one update for each key.
 fn updates(before: &[Obj<Widget>], after: &[Obj<Widget>]) -> Vec<Notification<Widget>> {
@@ -55,7 +56,7 @@ fn main() {
 
     let mut group = c.benchmark_group("fanout/a handler that sleeps");
     group.throughput(Throughput::Elements(1));
-    let mut ring = Ring::new(Overflow::default());
+    let mut ring = Ring::new(COALESCE);
     up.iter().for_each(|update| ring.push(update.clone()));
     let mut next = down.iter().chain(&up).cycle();
     // The check below must also hold when the benchmark runs once or is filtered out.
@@ -70,7 +71,7 @@ fn main() {
 
     group.throughput(Throughput::Elements(KEYS));
     let stalled_ring = || {
-        let mut ring = Ring::new(Overflow::default());
+        let mut ring = Ring::new(COALESCE);
         up.iter().for_each(|update| ring.push(update.clone()));
         ring
     };
@@ -92,7 +93,7 @@ fn main() {
     group.bench_function("begin to merge a full ring, and pop one", |b| {
         b.iter_batched(
             || {
-                let mut ring = Ring::new(Overflow::default());
+                let mut ring = Ring::new(COALESCE);
                 up.iter().take(DEFAULT_LIMIT).for_each(|update| ring.push(update.clone()));
                 ring
             },

@@ -159,7 +159,7 @@ fn main() {
     let baseline = run(0, Overflow::default(), rounds, &bodies);
     let per_event = |seconds: f64| seconds / events as f64 * 1e6;
     println!("| 0 | | {:.2} (all of it) | | | | {:.0} |", per_event(baseline.cpu), events as f64 / baseline.wall);
-    for (name, overflow) in [("coalesce", Overflow::default()), ("unbounded", Overflow::Unbounded)] {
+    for (name, overflow) in [("coalesce", Overflow::Coalesce { limit: 1_024 }), ("unbounded", Overflow::Unbounded)] {
         for handlers in [1, 10, 100] {
             let found = run(handlers, overflow, rounds, &bodies);
             let extra = per_event(found.cpu - baseline.cpu);

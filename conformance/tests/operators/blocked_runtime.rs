@@ -6,6 +6,8 @@ use informer_tokio::{ManagerError, StopReason};
 use k8s_openapi::api::core::v1::{ConfigMap, Secret};
 use serde_json::{Value, json};
 use std::cell::RefCell;
+use std::env;
+use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::sync::{Arc, Mutex, mpsc};
 use std::thread::{self, sleep};
@@ -139,13 +141,27 @@ fn blocked_reconciler_keeps_the_leases_on_tokio() {
     assert_leases_are_kept_and_then_released(&Cluster::simulated().unwrap(), on_tokio, RENEW_DEADLINE);
 }
 
-/// smol's thread is shared with other tests, so it is blocked only where they run one at a time.
+/// Runs `test` in a process where smol has its default of one thread. With the eight threads of `.cargo/config.toml`,
+/// one reconciler would not block the runtime.
+fn with_one_smol_thread(test: impl FnOnce()) {
+    if env::var_os("SMOL_THREADS").is_none() {
+        return test();
+    }
+    let mut child = Command::new(env::current_exe().unwrap());
+    child.args(["--ignored", "--exact", thread::current().name().unwrap()]).env_remove("SMOL_THREADS");
+    let output = child.output().unwrap();
+    let printed = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+    assert!(output.status.success() && printed.contains(" 1 passed"), "{printed}");
+}
+
 #[test]
 #[ignore = "needs a real API server"]
 fn blocked_reconciler_keeps_the_leases_on_a_real_server() {
-    for start in [on_tokio, on_smol] {
-        assert_leases_are_kept_and_then_released(&Cluster::real().unwrap(), start, LEASE_DURATION);
-    }
+    with_one_smol_thread(|| {
+        for start in [on_tokio, on_smol] {
+            assert_leases_are_kept_and_then_released(&Cluster::real().unwrap(), start, LEASE_DURATION);
+        }
+    });
 }
 
 #[test]
@@ -171,8 +187,10 @@ fn slow_runtime_that_is_stuck_for_a_minute_loses_the_leases_and_writes_nothing_a
         assert_eq!(writes_of(&cluster, "first"), 0);
         standby.stop();
     };
-    thread::scope(|scope| {
-        scope.spawn(|| stick(on_tokio));
-        stick(on_smol);
+    with_one_smol_thread(|| {
+        thread::scope(|scope| {
+            scope.spawn(|| stick(on_tokio));
+            stick(on_smol);
+        });
     });
 }

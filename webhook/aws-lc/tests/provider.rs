@@ -1,6 +1,7 @@
 //! The operator negotiates a key exchange that the built-in provider lacks, as a server and as a client.
 
 use rustls::NamedGroup::X25519MLKEM768;
+use rustls::crypto::aws_lc_rs::default_provider;
 use rustls::{ClientConfig, ClientConnection, RootCertStore, ServerConfig, ServerConnection};
 use std::io::{BufRead, BufReader};
 use std::net::{TcpListener, TcpStream};
@@ -48,7 +49,9 @@ fn webhook_server_uses_the_installed_provider() {
     let address = log.find_map(|line| Some(line.unwrap().split_once("serving webhooks on ")?.1.to_string())).unwrap();
     let mut roots = RootCertStore::empty();
     roots.add(running.identity.cert.der().clone()).unwrap();
-    let config = ClientConfig::builder().with_root_certificates(roots).with_no_client_auth();
+    let builder = ClientConfig::builder_with_provider(default_provider().into());
+    let config =
+        builder.with_safe_default_protocol_versions().unwrap().with_root_certificates(roots).with_no_client_auth();
     let mut tls = ClientConnection::new(config.into(), "127.0.0.1".try_into().unwrap()).unwrap();
     tls.complete_io(&mut TcpStream::connect(address).unwrap()).unwrap();
     assert_eq!(tls.negotiated_key_exchange_group().unwrap().name(), X25519MLKEM768);
@@ -62,7 +65,13 @@ fn client_of_main_uses_the_installed_provider() {
     thread::spawn(move || sender.send(listener.accept().unwrap().0));
     let chain = vec![running.identity.cert.der().clone()];
     let key = running.identity.signing_key.serialize_der().try_into().unwrap();
-    let config = ServerConfig::builder().with_no_client_auth().with_single_cert(chain, key).unwrap();
+    let builder = ServerConfig::builder_with_provider(default_provider().into());
+    let config = builder
+        .with_safe_default_protocol_versions()
+        .unwrap()
+        .with_no_client_auth()
+        .with_single_cert(chain, key)
+        .unwrap();
     let mut tls = ServerConnection::new(config.into()).unwrap();
     tls.complete_io(&mut accepted.recv_timeout(Duration::from_secs(60)).unwrap()).unwrap();
     assert_eq!(tls.negotiated_key_exchange_group().unwrap().name(), X25519MLKEM768);

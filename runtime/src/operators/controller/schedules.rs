@@ -13,6 +13,7 @@ use crate::informers::informer::manual::{FedSpec, Feeder};
 use crate::schedules::{assert_finds_bug, check_small_sample, factory};
 use informer_core::controller::Verdict;
 use informer_core::informer::Change;
+use informer_core::time::Duration;
 use informer_core::{DynamicObject, Key, Obj, Object, Resource, Version};
 use shuttle::thread::{JoinHandle, spawn};
 
@@ -129,4 +130,44 @@ fn detects_notify_before_enqueue() {
             _ = core.state.lock().dispatcher.enqueue(core.clock.now(), key);
         });
     });
+}
+
+/// Races `has_postponed_keys` with a key whose delay ends, and which then waits for its write.
+fn race_check_with_end_of_delay(has_postponed_keys: fn(&ControllerCore) -> bool) {
+    let (factory, informer, feeder) = manual_informer();
+    let (core, sources) = ControllerBuilder::new(informer).build(&factory);
+    let sources = run(sources);
+    // This runs the driver, which attaches the sources.
+    feeder.apply(Change::Applied(node(2))).unwrap();
+    let first_run = loop {
+        match core.next() {
+            Work::Stop => unreachable!("nothing has stopped the controller"),
+            Work::Wait(seen, _) => assert!(core.signal().wait_past(seen, None)),
+            Work::Run(run) => break run,
+        }
+    };
+    core.state.lock().admission.write_started(first_run.key());
+    core.finished(first_run, Verdict::RequeueAfter(Duration::from_secs(3_600)));
+
+    let worker = Arc::clone(&core);
+    let worker = spawn(move || {
+        worker.run_keys_due_within(None, None);
+        assert!(matches!(worker.next(), Work::Wait(..)), "the key has run before its write ended");
+    });
+    assert!(has_postponed_keys(&core), "the key was missed");
+    worker.join().unwrap();
+    factory.request_stop();
+    for source in sources {
+        source.join().unwrap();
+    }
+}
+
+#[test]
+fn postponed_key_is_seen_while_its_delay_ends() {
+    check_small_sample(|| race_check_with_end_of_delay(ControllerCore::has_postponed_keys));
+}
+
+#[test]
+fn detects_postponed_keys_read_under_two_locks() {
+    assert_finds_bug(|| race_check_with_end_of_delay(|core| !core.is_idle() || core.state.lock().delayed() > 0));
 }

@@ -22,7 +22,10 @@ impl ControllerCore {
 
     /// True unless the controller has nothing to do, now or later.
     pub fn has_postponed_keys(&self) -> bool {
-        !self.is_idle() || self.state.lock().delayed() > 0
+        // One lock for all three, because a key whose delay ends may go straight on to wait for its writes.
+        let state = self.state.lock();
+        let awaits_writes = state.awaits_writes() && !self.is_stopping();
+        !state.dispatcher.is_idle() || awaits_writes || state.delayed() > 0
     }
 
     /// Ends the delays of the keys that wait for a retry or requeue, apart from those that are due after `horizon`.

@@ -53,7 +53,9 @@ impl Point<'_> {
     /// True if the library saw the reconcile end before its work was done.
     pub(super) fn has_returned_early(&self, reconciled: &Reconciled) -> bool {
         let all = self.run.iter().chain([self.fresh]).flat_map(|outcome| &outcome.reconciles);
-        let prunes = all.filter(|it| it.controller == reconciled.controller).any(|it| it.has_pruned);
+        // The library also prunes for an object outside `only`, which does not show that the reconciler ever completes.
+        let has_completed = |it: &Reconciled| it.has_pruned && !it.children.is_empty();
+        let prunes = all.filter(|it| it.controller == reconciled.controller).any(has_completed);
         let has_ended_early = |it: &Reconciled| !has_succeeded(it) || it.awaits_rollout || (prunes && !it.has_pruned);
         // A key that is not reconciled afresh is excluded by a predicate or selector.
         has_ended_early(reconciled) || self.fresh.counterpart(reconciled).is_none_or(has_ended_early)

@@ -33,7 +33,7 @@ fn assert_too_large(response: &Value) {
 fn json_has_the_limit_of_etcd(cluster: &Cluster) {
     let apply = |name: &str, text| send(cluster, "APPLY", &format!("{THINGS}/{name}"), &thing(name, text));
     // The rest of the object and etcd's transaction take these bytes. The length of its request id varies.
-    let most = ETCD_LIMIT - 495;
+    let most = ETCD_LIMIT - 456 - conflict_read_bytes(cluster);
     let margin = 4;
     assert_too_large(&apply("a", "x".repeat(most + margin)));
     assert_eq!(cluster.get("things", "a").unwrap(), None);
@@ -55,6 +55,13 @@ fn json_has_the_limit_of_etcd(cluster: &Cluster) {
     assert_too_large(&send(cluster, "POST", THINGS, &large));
     assert_eq!(verdict(&send(cluster, "POST", &format!("{THINGS}?dryRun=All"), &large)), "ok");
     assert!(cluster.apply(&large.to_string()).unwrap_err().to_string().contains("request is too large"));
+}
+
+/// Before Kubernetes 1.38, the transaction of an apply or update also reads the key, in case of a conflict.
+fn conflict_read_bytes(cluster: &Cluster) -> usize {
+    let version = send(cluster, "GET", "/version", &Value::Null);
+    let minor: u32 = version["minor"].as_str().unwrap().trim_end_matches('+').parse().unwrap();
+    if minor < 38 { 39 } else { 0 }
 }
 
 /// The keys of a map are stored again in `managedFields`.

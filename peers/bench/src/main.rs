@@ -15,8 +15,8 @@ const USAGE: &str =
        peers/run crowd|join|many [--quick]
        peers/run cache|link|webhook
        peers/run exporter|static [--rounds N]
-       peers/run operator [--apps N] [--rounds N] [--only ours,defaults,update,apply,floor] [--ours FILE] [--secrets N]
-                          [--live FILE [--pods ready]] [--phases convergence]
+       peers/run operator [--apps N] [--rounds N] [--only ours,defaults,update,update-defaults,apply,floor]
+                          [--ours FILE] [--secrets N] [--live FILE [--pods ready]] [--phases convergence]
        peers/run overload [--cases queue,seats,hung,slow] [--only ours,controller-runtime] [--ours FILE]
        peers/run fleet [--apps N] [--ours FILE]
        peers/run handover [--pods N] [--rounds N]";

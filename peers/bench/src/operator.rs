@@ -12,17 +12,24 @@ use crate::run::{Program, once_with, shuffled};
 use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};
 
-/// How many reconciles each side runs at once, unless it is on our default concurrency.
+/// How many reconciles each side runs at once, unless it is on its library's default concurrency.
 pub const WORKERS: usize = 8;
 
 const OURS: &str = "ours";
 const DEFAULTS: &str = "ours, default timers";
 const UPDATE: &str = "controller-runtime, CreateOrUpdate";
+const PEER_DEFAULTS: &str = "controller-runtime, one worker";
 const APPLY: &str = "controller-runtime, always apply";
 const FLOOR: &str = "floor";
 /// The names for `--only`, and their columns.
-const SIDES: [(&str, &str); 5] =
-    [("ours", OURS), ("defaults", DEFAULTS), ("update", UPDATE), ("apply", APPLY), ("floor", FLOOR)];
+const SIDES: [(&str, &str); 6] = [
+    ("ours", OURS),
+    ("defaults", DEFAULTS),
+    ("update", UPDATE),
+    ("update-defaults", PEER_DEFAULTS),
+    ("apply", APPLY),
+    ("floor", FLOOR),
+];
 
 const ROWS: [Row; 12] = [
     Row { name: "time to converge", unit: "s" },
@@ -180,7 +187,8 @@ pub fn build(options: &Options) -> Result<Vec<(Program, Vec<String>)>, Unbuilt> 
             peer => (phases, go()?, (peer == APPLY).then_some("--apply")),
         };
         let mut args = vec![serde_json::json!(options.workload).to_string(), phases.into()];
-        args.extend(with_workers(&file, (name != DEFAULTS).then_some(WORKERS)));
+        let workers = if matches!(name, DEFAULTS | PEER_DEFAULTS) { None } else { Some(WORKERS) };
+        args.extend(with_workers(&file, workers));
         args.extend(flag.map(String::from));
         trials.push((Program { name, file: trial.clone() }, args));
     }

@@ -24,6 +24,7 @@ mod cel;
 mod check;
 mod duplicates;
 mod fixtures;
+mod indexed_reads;
 mod informer_shards;
 mod manager;
 mod namespaces;

@@ -39,7 +39,7 @@ spec:
     schema:
       openAPIV3Schema:
         type: object
-        description: "Defined by the operator app-operator 0.2.0"
+        description: "Defined by the operator app-operator 0.3.0"
         properties:
           metadata:
             type: object

@@ -25,7 +25,7 @@ spec:
         args:
         - run
         - "--listen=:8080"
-        image: "registry.example.com/app-operator:0.2.0"
+        image: "registry.example.com/app-operator:0.3.0"
         livenessProbe:
           httpGet:
             path: "/healthz"

@@ -20,7 +20,7 @@ fn files_in_examples_deploy_are_the_printed_manifests() {
         include_str!("../../../../examples/deploy/rbac.yaml"),
         include_str!("../../../../examples/deploy/operator.yaml"),
     );
-    let options = with_image("registry.example.com/app-operator:0.2.0");
+    let options = with_image("registry.example.com/app-operator:0.3.0");
     let printed = manifests(&tasks::operator(Release::new(None)), &options);
     assert!(printed == files, "put this into the four files in examples/deploy:\n{printed}");
     assert_eq!(manifests(&threads::operator(Release::new(None)), &options), printed);

@@ -93,7 +93,8 @@ impl RolloutRules {
     /// is on its way back.
     fn has_left_revision(&self, state: &RolloutState) -> bool {
         let has_moved = state.target != state.completed || state.notes.trial.blame == Blame::WithdrawnRevision;
-        state.notes.before.as_deref() == Some(self.revision()) || (state.completed == self.revision() && has_moved)
+        let has_completed = state.completed == self.revision() && !state.notes.has_unproven_children();
+        state.notes.before.as_deref() == Some(self.revision()) || (has_completed && has_moved)
     }
 
     pub(super) fn is_holder(&self, state: &RolloutState) -> bool {

@@ -47,6 +47,7 @@
 //! - `crashed:TIME`: One of its containers last restarted at this time.
 //! - `before:REVISION`: It had completed this revision before its last change, or follows others back to it.
 //! - `inherited`: The waiting parent has failed in a slot of an earlier revision.
+//! - `unfinished`: The waiting parent had not completed the revision that its children are of.
 //! - `unready:TIME`: The waiting parent has been unready since this time.
 //! - `workloads:COUNT`: The waiting parent has had this many workloads with Pods.
 //! - `children:COUNT`: The waiting parent has had this many children, which are not all noted.
@@ -100,6 +101,8 @@ pub struct Notes {
     pub(super) has_skipped: bool,
     /// It had a slot for an earlier revision, and has not recovered.
     pub(super) failed_in_earlier_slot: bool,
+    /// It has gone from a turn to waiting for another revision, so it has not completed the one that its children are of.
+    pub(super) has_unfinished_turn: bool,
     /// The Unix time since which a child of the waiting parent is not ready.
     pub(super) unready_since: Option<u64>,
     /// How many workloads of the waiting parent have had Pods.
@@ -178,11 +181,12 @@ impl Notes {
     }
 
     /// The stored word of each flag. The references are mutable so that reading and writing share this table.
-    fn flags(&mut self) -> [(&'static str, &mut bool); 3] {
+    fn flags(&mut self) -> [(&'static str, &mut bool); 4] {
         [
             ("failing", &mut self.was_failing),
             ("skipped", &mut self.has_skipped),
             ("inherited", &mut self.failed_in_earlier_slot),
+            ("unfinished", &mut self.has_unfinished_turn),
         ]
     }
 
@@ -194,6 +198,11 @@ impl Notes {
             ("children:", child_count),
             ("crashed:", &mut trial.crashed_at),
         ]
+    }
+
+    /// True if the parent waits with the children of a revision that has not worked for it.
+    pub(super) fn has_unproven_children(&self) -> bool {
+        self.has_unfinished_turn || self.failed_in_earlier_slot
     }
 
     pub(crate) fn has_kind(&self, resource: &Resource) -> bool {

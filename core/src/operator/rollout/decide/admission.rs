@@ -25,7 +25,7 @@
 //! | makes any other call | waits | none yet |
 //! | has completed this revision and been ready, and fails untouched while others wait | none ³ | at once |
 //! | is a sentinel that has crashed, or is paused and unready before the revision is proven | none ³ | at once |
-//! | has failed in an earlier slot, needs no change, and has yet to recover | none ³ | at once |
+//! | has failed in an earlier slot or resumes its turn, needs no change, and is not ready | none ³ | at once |
 //!
 //! 1. Its Pods and those of the [sentinels](Role::Sentinel) are checked for crashes first.
 //! 2. One beyond a limit above 0, at most once in a repair timeout. `slots/capacity.rs` counts the slots and holders.

@@ -23,11 +23,14 @@ impl Case<'_> {
         }
         let has_applied_workloads =
             self.parent.has_workload() && self.parent.children.iter().all(|it| it.is_applied || !it.is_workload);
+        let resumes_turn =
+            self.stored_notes.has_unfinished_turn && self.parent.completed() == Some(self.rules.revision());
+        let has_to_prove = notes.failed_in_earlier_slot || resumes_turn;
         if self.parent.is_held() {
             self.enter(RolloutPhase::Held, notes)
         } else if self.is_paused_by_reconciler(ending) && self.trial_of_this_revision().duty == Duty::Sentinel {
             self.end_paused_after_turn(notes)
-        } else if notes.failed_in_earlier_slot && (ending.has_applied_all() || has_applied_workloads) {
+        } else if has_to_prove && (ending.has_applied_all() || has_applied_workloads) {
             // Its workloads need no change, but it has to show that it works before it completes.
             let baseline = self.baseline(&notes, self.parent.has_pending_edit());
             self.end_in_turn(baseline.phase, baseline.trial, ending)

@@ -9,7 +9,7 @@
 //! | Its next phase | `completed -> target` | The note `before` |
 //! |---|---|---|
 //! | `Complete` | `v3` | v1, so that a rollback is recognized |
-//! | `Waiting`, `Held` | `v2 -> v3`, because its children are of v2 | v1 |
+//! | `Waiting`, `Held` | `v2 -> v3`, because its children are of v2. The note `unfinished` says that v2 has not worked. | v1 |
 //! | `Progressing`, `Repairing`, `Released` | `v1 -> v3`, because v2 has never worked for it | None |
 //!
 //! A parent that waits in a rollback, and has no v1 to note, gets the operator's own revision as `before`.
@@ -55,6 +55,7 @@ impl Case<'_> {
         let revisions = self.revisions();
         let completed = self.completed_in(phase, revisions, notes.trial);
         notes.before = self.before_in(phase, revisions, completed).map(String::from);
+        notes.has_unfinished_turn = phase.is_waiting() && self.leaves_turn_unfinished();
 
         // An edit counts as pending until the state has its generation.
         let is_edit_withheld = phase.is_waiting() && self.has_untried_edit(&notes);
@@ -75,6 +76,12 @@ impl Case<'_> {
         }
     }
 
+    /// True if the parent is in its turn for another revision, or has waited since such a turn.
+    fn leaves_turn_unfinished(&self) -> bool {
+        let is_in_other_turn = self.parent.is_in_turn() && self.state_for_this_revision().is_none();
+        is_in_other_turn || self.stored_notes.has_unfinished_turn
+    }
+
     /// The revision `completed`, as in the table's second column.
     fn completed_in<'a>(&'a self, phase: RolloutPhase, revisions: Revisions<'a>, trial: Trial) -> &'a str {
         let Revisions { previous, latest } = revisions;
@@ -92,7 +99,7 @@ impl Case<'_> {
     fn has_worked(&self, latest: &str, trial: Trial) -> bool {
         let has_completed = latest != UNKNOWN_REVISION && !self.parent.is_in_turn();
         let has_failed = trial.setback.is_relapse()
-            || self.stored_notes.failed_in_earlier_slot
+            || self.stored_notes.has_unproven_children()
             || trial.blame == Blame::WithdrawnRevision;
         has_completed && !has_failed
     }

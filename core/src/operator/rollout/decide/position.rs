@@ -10,7 +10,7 @@ pub(super) enum Position {
     Upgrading(RolloutPhase),
     /// Its turn for another revision has begun, and the last revision that it has completed is this one.
     Reverting(RolloutPhase),
-    /// Its children are of this revision, and it has not failed in an earlier slot.
+    /// Its children are of this revision, and it has neither failed in an earlier slot nor left its turn unfinished.
     AtRevision,
     Held,
     /// Nothing runs that a change could break.
@@ -22,13 +22,13 @@ impl Position {
     pub(super) fn of(parent: &Candidate, rules: &RolloutRules) -> Self {
         let revision = rules.revision();
         let has_completed_revision = parent.completed() == Some(revision);
-        let failed_in_earlier_slot = parent.state.as_ref().is_some_and(|state| state.notes.failed_in_earlier_slot);
+        let is_unproven = parent.state.as_ref().is_some_and(|state| state.notes.has_unproven_children());
         match parent.state.as_ref().filter(|state| state.phase.is_changing()) {
             Some(_) if parent.is_released_for(revision) => Position::Released,
             Some(turn) if turn.target == revision => Position::Upgrading(turn.phase),
             Some(turn) if has_completed_revision => Position::Reverting(turn.phase),
             Some(_) if parent.is_held() => Position::Held,
-            None if has_completed_revision && !failed_in_earlier_slot => Position::AtRevision,
+            None if has_completed_revision && !is_unproven => Position::AtRevision,
             None if parent.is_held() => Position::Held,
             None if parent.is_new() => Position::New,
             None if parent.is_released_for(revision) => Position::Released,

@@ -113,3 +113,38 @@ fn rollback_reads_the_sentinels_for_a_ready_parent_and_no_pods_for_an_unready_on
         assert_eq!((decision.read_pods_of.len(), decision.is_allowed), (lists, !is_ready));
     }
 }
+
+/// Law: a revision at which a parent has never been ready is not one to which it can be rolled back.
+#[test]
+fn revision_that_has_never_worked_is_no_way_back() {
+    for seed in 0..2_000 {
+        let mut rng = crate::rng::Rng::new(seed);
+        let mut case = Fixture::new("v1");
+        let mut worked = vec!["v1"];
+        // The revision that has last written the children.
+        let mut running = "v1";
+        for _ in 0..8 {
+            let revision = ["v1", "v2", "v3", "v4"][rng.below(4) as usize];
+            case = case.at(revision);
+            case.cache.progressing = rng.below(2) as usize;
+            let is_ready = rng.below(2) == 0;
+            case.children[0].is_ready = is_ready;
+            case.set_ready(if is_ready { "True" } else { "False" }, "InProgress");
+            case.now += [1, 10_000][rng.below(2) as usize];
+            if !worked.contains(&revision) {
+                assert_eq!(case.cache.count("Returning"), 0, "seed {seed}: {revision} after {:?}", case.state());
+            }
+
+            if running != revision && !case.decide(change()).is_allowed {
+                continue;
+            }
+            running = revision;
+            case.children.iter_mut().for_each(|child| child.is_applied = true);
+            let succeeds = rng.below(3) == 0;
+            case.decide(complete(succeeds));
+            worked.extend(succeeds.then_some(revision));
+            let state = case.state();
+            assert!(worked.contains(&state.completed.as_str()), "seed {seed}: {state:?}");
+        }
+    }
+}

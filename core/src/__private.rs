@@ -7,7 +7,7 @@ pub mod children {
         Apply, ApplyMode, ApplyRequest, ApplyResponse, ApplyStep, CacheEntry, ChildMemory, Deletion, Dependents,
         Desired, DistantChild, ImmutableField, NAMESPACES, Parent, PatchFormat, PlannedWrite, Purpose, Refusal,
         Setting, built_in_immutable_fields, can_be_child, check_distant_kind, distant_index_value,
-        immutable_fields_in_schema, is_child_of, is_prunable_child_of, is_shared, ownerless_index_value,
+        immutable_fields_in_schema, is_child_of, is_prunable_child_of, is_shared, ownerless_index_value, secret_json,
         shared_managers, unlocated_parent,
     };
 }
@@ -18,6 +18,7 @@ pub mod queue {
     pub use crate::queue::debounce::end_bursts;
     pub use crate::queue::ending::{AttemptEnd, end_attempt};
     pub use crate::queue::flush::{FlushId, begin_flush, end_flush, failing_keys, has_complete_flush, is_flushed};
+    pub use crate::queue::successes::{AddMark, add_for_change, is_covered, mark_add};
 
     use crate::queue::{Ticket, WorkQueue};
     use crate::time::Time;
@@ -80,7 +81,7 @@ pub mod saved {
     use alloc::vec::Vec;
 
     /// Adds those of the `earlier` objects to a state that it does not have already.
-    pub fn with_earlier<T>(saved: Saved<T>, earlier: EarlierObjects<Obj<T>>) -> Saved<T> {
+    pub fn with_earlier<T>(saved: Saved<T>, earlier: Vec<Obj<T>>) -> Saved<T> {
         saved.with_earlier(earlier)
     }
 
@@ -112,13 +113,17 @@ pub mod controller {
 
 /// Decoding of objects.
 pub mod decode {
-    pub use crate::decode::codec::{decode_as_parents, filter_mut, keep_secret_values, secret_values, value_bytes};
+    pub use crate::decode::codec::{
+        JsonOf, decode_as_parents, filter_mut, index_undecodable, json_of, keep_secret_values, secret_values,
+        value_bytes,
+    };
     pub use crate::decode::filter::{Encoded, Filter};
     pub use crate::decode::job::fresh_objects;
     pub use crate::decode::parent::{
-        Misfits, Probe, Variants, approximate_parent, decode_parent, decode_status_fields, probe,
+        Misfits, Probe, Variants, approximate_parent, decode_parent, decode_status_fields, probe, probe_object,
     };
     pub use crate::object::json::decode_json;
+    pub use crate::store::quarantine::{guessed_values, guessed_values_of_change};
 }
 
 /// What error messages may say, and what error responses mean.
@@ -143,11 +148,12 @@ pub mod informer {
     pub use crate::reflector::awaiting_install::DiscoveryCache;
     pub use crate::reflector::failure::BUFFERING_ADVICE;
     pub use crate::reflector::probe_budget::{ProbeBudget, SharedProbeBudget};
+    pub use crate::reflector::progress::is_headway;
     pub use crate::reflector::rollback::{Relist, Rollbacks};
     pub use crate::reflector::tuning::tune_for_custom_source;
     pub use crate::store::commit::{changes_namespaces, grow_key_table, left_out, outgrows_key_table};
     pub use crate::store::index::build::{has_label_index, namespaced_store};
-    pub use crate::store::lookup::unknown_cause;
+    pub use crate::store::lookup::{permanent_cause, unknown_cause};
 }
 
 /// The terms of a leader or a shard.
@@ -238,10 +244,10 @@ pub mod versions {
     pub use crate::operator::unconverted::check_unconverted_versions;
 }
 
-/// Updates from a type that lacks some fields.
+/// Updates that change only what the program has changed.
 pub mod update {
-    pub use crate::decode::update::{complete_update, subresource_to_read};
-    pub use crate::object::update_body::is_sent_as_written;
+    pub use crate::decode::update::{CachedCopy, Update, subresource_to_read, version_of};
+    pub use crate::object::update_body::BodyKind;
 }
 
 /// When to refresh a credential.

@@ -228,3 +228,32 @@ fn snapshots_are_complete_and_follow_the_server_across_relists_and_a_failover() 
 fn snapshots_follow_a_real_server_across_a_failover() {
     run_history(&Cluster::real().unwrap(), 7, false);
 }
+
+#[test]
+#[ignore = "needs a real kube-apiserver"]
+fn forbidden_namespace_does_not_keep_the_others_from_being_served() {
+    let runtime = tokio::runtime::Runtime::new().unwrap();
+    let _entered = runtime.enter();
+    let cluster = Cluster::real().unwrap();
+    let rbac = |kind: &str| json!({"apiGroup": "rbac.authorization.k8s.io", "kind": kind, "name": "router"});
+    let objects = [
+        json!({"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": "router"}}),
+        json!({
+            "apiVersion": "rbac.authorization.k8s.io/v1", "kind": "Role", "metadata": {"name": "router"},
+            "rules": [{"apiGroups": ["*"], "resources": ["*"], "verbs": ["list", "watch"]}],
+        }),
+        json!({
+            "apiVersion": "rbac.authorization.k8s.io/v1", "kind": "RoleBinding", "metadata": {"name": "router"},
+            "roleRef": rbac("Role"), "subjects": [{"kind": "ServiceAccount", "name": "router", "namespace": "default"}],
+        }),
+        ingress("shop", "router", "shop", "shop", "shop"),
+    ];
+    cluster.apply(&objects.map(|object| object.to_string()).join("\n---\n")).unwrap();
+
+    let hosts = Arc::new(Mutex::new(0));
+    let published = Arc::clone(&hosts);
+    let router = operator(Queues::default(), move |snapshot| *published.lock().unwrap() = snapshot.size());
+    let account = cluster.as_service_account("default/router").unwrap();
+    let _running = account.run(&router.namespaces(["default", "deleted"])).unwrap();
+    eventually("the first snapshot", || *hosts.lock().unwrap() == 1);
+}

@@ -4,6 +4,7 @@
 
 #[cfg(unix)]
 pub mod cluster;
+pub mod edits;
 pub mod http;
 mod late_watches;
 mod listener;
@@ -15,6 +16,7 @@ mod proxy;
 pub mod recording;
 mod relay;
 mod replica;
+mod seeds;
 mod wait;
 
 #[cfg(feature = "tokio")]
@@ -29,4 +31,5 @@ pub use programs::{build_programs, profile_folder};
 pub use proxy::{Network, Proxy, Struck};
 pub use relay::{Relay, splice, splice_in_turns};
 pub use replica::{Exit, Replica};
+pub use seeds::seeds;
 pub use wait::{Check, TIMEOUT, eventually};

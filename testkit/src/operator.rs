@@ -7,7 +7,7 @@ use informer_runtime::__private::{AnyManager, AnyOperator, skip_check_requests};
 use informer_runtime::informers::factory::FactoryCore;
 use informer_runtime::operators::manager::{ManagerError, ManagerHandle, StopReason};
 use informer_runtime::operators::testing::{self, AnyFactory};
-use serde_json::Value;
+use serde_json::{Value, json};
 use std::fmt;
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
@@ -31,7 +31,8 @@ pub struct RunningOperator<F> {
 }
 
 impl Cluster {
-    /// Installs the CRDs of an `Operator` of any runtime, and starts one replica of it, as its `main` would.
+    /// Installs the CRDs of an `Operator` of any runtime, and starts one replica of it, as its `main` would. It also
+    /// creates the Namespace of the operator's Leases, if that is missing.
     ///
     /// The replica handles no signals, sets up no logging and opens no port. On tokio, call this inside the runtime.
     ///
@@ -53,6 +54,11 @@ impl Cluster {
             operator.build(M::client_of(&host)).map_err(|error| Error::setup("creating the manager", error))?;
         let (core, factory) = manager.parts();
         install_definitions(self, operator.program().definitions_for(core))?;
+        for name in core.lease_namespaces() {
+            if self.get("namespaces", name)?.is_none() {
+                self.apply(&json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}}).to_string())?;
+            }
+        }
         // The simulator has no RBAC, and its CRDs were just installed.
         if matches!(self.backend, Backend::Simulated(_)) {
             skip_check_requests(core);

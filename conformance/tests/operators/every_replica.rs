@@ -4,9 +4,10 @@ use informer_runtime::__private::{ManifestOptions, manifests};
 use informer_testkit::Cluster;
 use informer_tokio::prelude::*;
 use informer_tokio::queues::WorkQueue;
-use informer_tokio::{Manager, ManagerError};
+use informer_tokio::{LeaderElection, Manager, ManagerError, ManagerOptions};
 use k8s_openapi::api::core::v1::{ConfigMap, Namespace, Secret};
 use serde_json::json;
+use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 use test_support::eventually;
 use tokio::sync::Semaphore;
@@ -146,6 +147,42 @@ async fn every_replica_may_write_at_its_first_reconcile_in_a_plan_and_without_an
     running.stop_async().await.unwrap();
 }
 
+/// Law: a replica is ready only once each of its first keys has had an attempt, or after `sync_timeout`.
+#[tokio::test(flavor = "multi_thread")]
+async fn replica_is_ready_after_its_first_pass() {
+    for (count, workers, hangs) in [(0, 1, false), (1, 1, false), (200, 2, false), (60, 8, false), (3, 2, true)] {
+        let cluster = Cluster::simulated().unwrap();
+        (0..count).for_each(|number| put(&cluster, "default", &format!("map-{number}")));
+        let attempted = Arc::new(Mutex::new(BTreeSet::new()));
+        let options = ManagerOptions::new().handle_signals(false).leader_election(LeaderElection::new("table"));
+        let timeout = Duration::from_secs(if hangs { 2 } else { 600 });
+        let manager = Manager::new(Client::connect(cluster.config()).unwrap(), options.sync_timeout(timeout)).unwrap();
+        let table = Arc::clone(&attempted);
+        Controller::new(manager.informer_with(watched())).on_every_replica().workers(workers).start(move |key, cx| {
+            let table = Arc::clone(&table);
+            async move {
+                tokio::time::sleep(Duration::from_millis(2)).await;
+                while hangs && key.name() == "map-0" && !table.lock().unwrap().contains("released") {
+                    tokio::time::sleep(Duration::from_millis(10)).await;
+                }
+                table.lock().unwrap().insert(key.name().to_string());
+                if cx.get(&key).is_some() && key.name().ends_with('7') {
+                    Err("invalid".into())
+                } else {
+                    Ok(Outcome::done())
+                }
+            }
+        });
+        let handle = manager.handle();
+        let run = tokio::spawn(manager.run());
+        tokio::task::block_in_place(|| eventually("readiness", || handle.is_ready()));
+        assert_eq!(attempted.lock().unwrap().len(), count - usize::from(hangs));
+        attempted.lock().unwrap().insert("released".into());
+        handle.stop();
+        run.await.unwrap().unwrap();
+    }
+}
+
 #[tokio::test]
 #[should_panic(expected = "on_every_replica needs Controller::start")]
 async fn every_replica_is_refused_for_a_reconciler() {
@@ -258,7 +295,7 @@ async fn idle_waits_for_queues_and_runs_their_delayed_keys_at_once() {
     let idle = cluster.idle(&factory).await.unwrap();
     assert!(*rebuilds.lock().unwrap() > 1);
     assert!(
-        matches!(&idle.problems[..], [key, panic] if key.contains("default/broken") && panic.contains("only once")),
+        matches!(&idle.problems[..], [key, panic] if key.ends_with("default/broken: on purpose") && panic.contains("only once")),
         "{idle:?}"
     );
 

@@ -2,18 +2,23 @@
 
 use super::filter::Filter;
 use super::managed_fields::{strip_json, strip_protobuf};
-use super::parent::{Misfits, Probe, decode_with};
+use super::parent::{Misfits, Probe, approximate_json, decode_with};
 use crate::object::projection::Projection;
 use crate::object::{DecodeError, Obj, Object, Resource, Schema, repair_utf8};
 use crate::redact::secrets::values_to_keep;
 use crate::wire::Accept;
 use alloc::borrow::Cow;
+use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
+use core::any::Any;
 use core::fmt;
 
 /// The bytes are protobuf if there is a schema, and JSON otherwise.
 type Build<T> = dyn Fn(&[u8], Option<Schema>, &Resource) -> Result<T, DecodeError> + Send + Sync;
+
+/// Returns the JSON of a cached value, if it has a certain type, and that type keeps its JSON.
+pub type JsonOf = fn(&dyn Any) -> Option<String>;
 
 /// Turns the objects of one resource into cached values, by decoding and an optional transform.
 ///
@@ -48,9 +53,22 @@ struct Options {
     parent_probe: Option<Probe>,
     /// See [`keep_secret_values`].
     keeps_secret_values: bool,
+    /// See [`index_undecodable`].
+    approximation_probe: Option<Probe>,
+    /// For the decoded type, which a transform usually returns too.
+    json_of: JsonOf,
 }
 
 impl Options {
+    fn fitted(&self, bytes: &[u8], is_protobuf: bool) -> Option<String> {
+        let probe = self.approximation_probe?;
+        let fitted = match self.schema {
+            Some(schema) if is_protobuf => approximate_json(schema.to_json(bytes).ok()?.as_bytes(), probe),
+            Some(_) | None => approximate_json(bytes, probe),
+        };
+        fitted.map(|(json, _)| json)
+    }
+
     fn secret_values(&self, bytes: &[u8], is_protobuf: bool) -> Vec<u8> {
         match self.schema {
             _ if !self.keeps_secret_values => Vec::new(),
@@ -88,6 +106,8 @@ impl<T: Object> Codec<T> {
             keep_managed_fields: true,
             parent_probe: None,
             keeps_secret_values: false,
+            approximation_probe: None,
+            json_of: |value| value.downcast_ref::<T>()?.kept_json(),
         };
         Codec { resource, build: Arc::new(build), same: T::is_same, filter: None, options }
     }
@@ -185,6 +205,16 @@ impl<T> Codec<T> {
         self.options.secret_values(bytes, is_protobuf)
     }
 
+    /// True after [`index_undecodable`].
+    pub(super) fn approximates(&self) -> bool {
+        self.options.approximation_probe.is_some()
+    }
+
+    /// Builds a value from as much of an undecodable item as fits the type.
+    pub(super) fn approximate(&self, bytes: &[u8], is_protobuf: bool) -> Option<T> {
+        self.build_exactly(self.options.fitted(bytes, is_protobuf)?.as_bytes()).ok()
+    }
+
     pub(crate) fn build_protobuf(&self, bytes: &[u8]) -> Result<T, DecodeError> {
         if self.options.schema.is_none() {
             return Err(DecodeError::new(
@@ -199,6 +229,16 @@ impl<T> Codec<T> {
 /// Makes `codec` read the status in JSON as `decode_parent` does. `probe` is that of `T`.
 pub fn decode_as_parents<T>(codec: &mut Codec<T>, probe: Probe) {
     codec.options.parent_probe = Some(probe);
+}
+
+/// Makes a decode job note the index values of each undecodable object, as far as it fits `T`. `probe` is that of `T`.
+pub fn index_undecodable<T>(codec: &mut Codec<T>, probe: Probe) {
+    codec.options.approximation_probe = Some(probe);
+}
+
+/// The function that returns the JSON of the values that `codec` builds.
+pub fn json_of<T>(codec: &Codec<T>) -> JsonOf {
+    codec.options.json_of
 }
 
 /// If `codec` decodes Secrets, makes each object keep its [`secret_values`]. A user's type has no way to show them.

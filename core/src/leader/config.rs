@@ -39,6 +39,11 @@ impl Timing {
         Ok(Timing { lease_duration: Duration::from_secs(seconds), ..given })
     }
 
+    /// How long other candidates wait after the last renewal they saw.
+    pub fn lease_duration(&self) -> Duration {
+        self.lease_duration
+    }
+
     /// How long a leader may act after sending its last successful renewal.
     pub fn renew_deadline(&self) -> Duration {
         self.renew_deadline

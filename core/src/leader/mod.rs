@@ -130,6 +130,11 @@ impl Election {
         self.lease.as_ref().map(|lease| lease.holder.as_str()).filter(|holder| !holder.is_empty())
     }
 
+    /// Returns the durations that it was created with.
+    pub fn timing(&self) -> Timing {
+        self.timing
+    }
+
     /// Returns why the election ended, if it has.
     pub fn ended(&self) -> Option<End> {
         if let Role::Ended(end) = self.role { Some(end) } else { None }

@@ -172,6 +172,10 @@ impl Object for DynamicObject {
         })
     }
 
+    fn kept_json(&self) -> Option<String> {
+        Some(self.json.to_string())
+    }
+
     /// True if both have the same members with the same text, ignoring `kind` and `apiVersion`, which a list omits.
     fn is_same(&self, other: &Self) -> bool {
         self.api_version == other.api_version

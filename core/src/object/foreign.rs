@@ -86,6 +86,10 @@ impl<K: DeserializeOwned + Send + Sync + 'static> Object for Foreign<K> {
         Ok(object)
     }
 
+    fn deserialize_contents<'de, D: Deserializer<'de>>(deserializer: D) -> Result<(), D::Error> {
+        K::deserialize(deserializer).map(drop)
+    }
+
     fn api_version_and_kind(&self) -> (String, String) {
         (self.header.api_version.clone(), self.header.kind.clone())
     }

@@ -1,7 +1,6 @@
 //! Decodes the JSON of an object: repairs invalid UTF-8, and names the field in errors.
 
 use super::DecodeError;
-use super::json_path::Path;
 use super::presized::{Document, Presized};
 use crate::redact::redact_json_error;
 use alloc::borrow::Cow;
@@ -28,12 +27,27 @@ pub fn decode_json<T: DeserializeOwned>(json: &[u8]) -> Result<T, DecodeError> {
 }
 
 /// Deserializes `json`. An error starts with the path of the field, as in `spec.ports[1].addr: invalid IP address syntax`.
+///
+/// It also fails if the type has missed a field because it [spells its name differently](super::misspelling).
 pub(super) fn from_str<T: DeserializeOwned>(json: &str) -> Result<T, DecodeError> {
-    let document = Document { json, path: Path::default() };
-    let mut parser = serde_json::Deserializer::from_str(json);
-    let value = T::deserialize(Presized::new(&mut parser, &document)).map_err(|error| locate(&document, &error))?;
+    let document = Document::new(json);
+    let value = deserialize(&document)?;
+    document.misspellings.confirm(json, error_depth::<T>)?;
+    Ok(value)
+}
+
+fn deserialize<T: DeserializeOwned>(document: &Document<'_>) -> Result<T, DecodeError> {
+    let mut parser = serde_json::Deserializer::from_str(document.json);
+    let value = T::deserialize(Presized::new(&mut parser, document)).map_err(|error| locate(document, &error))?;
     parser.end()?;
     Ok(value)
+}
+
+/// The number of containers around the place at which `json` does not fit `T`, if there is one.
+#[cold]
+fn error_depth<T: DeserializeOwned>(json: &str) -> Option<usize> {
+    let document = Document::new(json);
+    deserialize::<T>(&document).is_err().then(|| document.path.depth())
 }
 
 #[cold]

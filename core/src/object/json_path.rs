@@ -11,7 +11,7 @@ use serde::de::{Deserialize, DeserializeSeed, Deserializer, IgnoredAny, MapAcces
 use serde_json::Value;
 
 /// Longer paths are cut off.
-const MAX_DEPTH: usize = 32;
+pub(super) const MAX_DEPTH: usize = 32;
 
 /// The deserializer's position in a document, as a count for each level of nesting.
 #[derive(Default)]
@@ -37,6 +37,11 @@ impl Path {
     #[inline]
     pub(super) fn leave(&self, depth: usize) {
         self.len.set(depth);
+    }
+
+    /// The number of containers around the current value.
+    pub(super) fn depth(&self) -> usize {
+        self.len.get()
     }
 
     /// Looks the path up in the document.

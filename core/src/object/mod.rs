@@ -41,6 +41,7 @@ mod json_text;
 mod meta;
 mod metadata;
 mod metadata_only;
+pub(crate) mod misspelling;
 pub(crate) mod no_metadata;
 pub(crate) mod number;
 mod owner;
@@ -74,7 +75,7 @@ use alloc::string::{String, ToString};
 use core::fmt;
 use core::ops::Deref;
 use serde::de::DeserializeOwned;
-use serde::{Serialize, Serializer};
+use serde::{Deserializer, Serialize, Serializer};
 use tail::Tail;
 use triomphe::ThinArc;
 
@@ -158,6 +159,18 @@ pub trait Object: DeserializeOwned + Send + Sync + 'static {
             Some(object) => Ok(object),
             None => Self::decode(schema.to_json(bytes)?.as_bytes(), resource),
         }
+    }
+
+    /// The JSON of a type that keeps what the server has sent, and need not be `Serialize`.
+    #[doc(hidden)]
+    fn kept_json(&self) -> Option<String> {
+        None
+    }
+
+    /// Deserializes the type that has the fields, which for a wrapper is its contents.
+    #[doc(hidden)]
+    fn deserialize_contents<'de, D: Deserializer<'de>>(deserializer: D) -> Result<(), D::Error> {
+        Self::deserialize(deserializer).map(drop)
     }
 
     /// True if `other` is known to have the same content.

@@ -2,9 +2,10 @@
 //!
 //! serde_json gives no size hints, so a `Vec` of one element reserves room for four, for as long as the object is cached.
 //! This wrapper locates an array by its borrowed key and counts the elements first. A wrong count affects only capacity.
-//! It also keeps a [`Path`] up to date.
+//! It also keeps a [`Path`] up to date, and passes each key that a struct ignores to [`Misspellings`].
 
 use super::json_path::Path;
+use super::misspelling::Misspellings;
 use alloc::borrow::Cow;
 use core::fmt;
 use core::marker::PhantomData;
@@ -17,6 +18,13 @@ use serde::de::{DeserializeSeed, Deserializer, EnumAccess, Error, MapAccess, Seq
 pub(super) struct Document<'de> {
     pub(super) json: &'de str,
     pub(super) path: Path,
+    pub(super) misspellings: Misspellings,
+}
+
+impl<'de> Document<'de> {
+    pub(super) fn new(json: &'de str) -> Self {
+        Document { json, path: Path::default(), misspellings: Misspellings::default() }
+    }
 }
 
 /// Wraps a deserializer, seed, visitor or accessor. `STRUCT` means that keys are field names; those of a map may be numbers.
@@ -57,6 +65,21 @@ impl<'de> Position<'de> {
     fn leave(&mut self) {
         self.document.path.leave(self.depth);
         self.key_end = None;
+    }
+
+    /// Notes that the current value is a struct with these fields.
+    #[inline]
+    fn begin_struct(&self, fields: &'static [&'static str]) {
+        self.document.misspellings.begin_struct(self.depth, fields);
+    }
+
+    /// Notes that the type ignores the current value.
+    #[inline]
+    fn ignore_value(&self) {
+        if let Some(key_end) = self.key_end {
+            let Document { json, path, misspellings } = self.document;
+            misspellings.check_ignored_key(json, key_end.get(), path);
+        }
     }
 
     /// Reads the name of a struct's next field.
@@ -140,8 +163,21 @@ macro_rules! forward {
 impl<'de, D: Deserializer<'de>> Deserializer<'de> for Presized<'de, D> {
     type Error = D::Error;
 
-    forward! { |this, visitor| Presized::<_, true> { inner: visitor, at: this.at };
-        deserialize_struct(name: &'static str, fields: &'static [&'static str])
+    #[inline]
+    fn deserialize_struct<V: Visitor<'de>>(
+        self,
+        name: &'static str,
+        fields: &'static [&'static str],
+        visitor: V,
+    ) -> Result<V::Value, D::Error> {
+        self.at.begin_struct(fields);
+        self.inner.deserialize_struct(name, fields, Presized::<_, true> { inner: visitor, at: self.at })
+    }
+
+    #[inline]
+    fn deserialize_ignored_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, D::Error> {
+        self.at.ignore_value();
+        self.inner.deserialize_ignored_any(visitor)
     }
 
     forward! { |this, visitor| Presized::<_, false> { inner: visitor, at: this.at };
@@ -156,7 +192,7 @@ impl<'de, D: Deserializer<'de>> Deserializer<'de> for Presized<'de, D> {
         deserialize_i8() deserialize_i16() deserialize_i32() deserialize_i64() deserialize_i128()
         deserialize_u8() deserialize_u16() deserialize_u32() deserialize_u64() deserialize_u128()
         deserialize_str() deserialize_string() deserialize_bytes() deserialize_byte_buf()
-        deserialize_identifier() deserialize_ignored_any() deserialize_unit() deserialize_unit_struct(name: &'static str)
+        deserialize_identifier() deserialize_unit() deserialize_unit_struct(name: &'static str)
     }
 }
 
@@ -275,6 +311,7 @@ impl<'de, A: VariantAccess<'de>> VariantAccess<'de> for Presized<'de, A> {
         visitor: V,
     ) -> Result<V::Value, A::Error> {
         self.at.enter();
+        self.at.begin_struct(fields);
         self.inner.struct_variant(fields, Presized::<_, true> { inner: visitor, at: self.at })
     }
 }

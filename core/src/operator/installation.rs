@@ -63,6 +63,11 @@ impl Installation {
         Some(record.strip_prefix("1 ").unwrap_or(record))
     }
 
+    /// True if a parent records that this finalizer is this installation's.
+    pub(crate) fn owns_finalizer<'a>(&self, annotation: impl Fn(&str) -> Option<&'a str>) -> bool {
+        self.finalizer.as_deref().and_then(annotation) == Some(&self.record)
+    }
+
     /// True if a parent records that the children with this field manager are this installation's.
     pub(crate) fn owns_children<'a>(&self, annotation: impl Fn(&str) -> Option<&'a str>) -> bool {
         self.children.as_deref().and_then(annotation) == Some(&self.record)

@@ -35,7 +35,12 @@ pub fn end_attempt<K: Clone + Eq + Hash>(
     queue.advance(now);
     let entry = &mut queue.entries[ticket.slot as usize];
     match end {
-        AttemptEnd::Succeeded => entry.failures = 0,
+        AttemptEnd::Succeeded => {
+            entry.failures = 0;
+            if let Some(successes) = &mut queue.successes {
+                successes.succeed(ticket.slot);
+            }
+        }
         AttemptEnd::Failed { backoff } => {
             let key = entry.key.clone();
             queue.add_rate_limited_after(now, key, backoff);

@@ -72,6 +72,7 @@ mod model;
 mod origin;
 mod ready;
 mod shutdown;
+pub(crate) mod successes;
 #[cfg(test)]
 mod tests;
 mod timers;
@@ -85,6 +86,7 @@ pub(crate) use invariants::CHECKED;
 pub(crate) use origin::Origin;
 
 use crate::time::{Clock, Time};
+use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
 use core::fmt;
 use core::hash::{BuildHasher, Hash};
@@ -96,6 +98,7 @@ use hashbrown::HashTable;
 use limiter::Tokens;
 use ready::Ready;
 use slab::Slab;
+use successes::Successes;
 use timers::{NO_TIMER, Timers};
 
 /// The configuration of a [`WorkQueue`].
@@ -159,6 +162,8 @@ pub struct WorkQueue<K> {
     phase: QueuePhase,
     /// The hashes of the keys that the shutdown has dropped or rejected, if the driver has asked for them.
     dropped: Option<BTreeSet<u64>>,
+    /// Set once the driver has marked an add.
+    successes: Option<Box<Successes>>,
 }
 
 /// Whether the queue is open or shutting down.
@@ -189,6 +194,7 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
             tickets: config.seed as u32, // helps to detect another queue's ticket
             phase: QueuePhase::Open,
             dropped: None,
+            successes: None,
         }
     }
 
@@ -243,6 +249,9 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
         entry.stage = Stage::Processing(TicketNumber(self.tickets));
         let handed_out = (entry.key.clone(), Ticket { slot, number: self.tickets });
         self.processing += 1;
+        if let Some(successes) = &mut self.successes {
+            successes.begin(slot);
+        }
         self.check_step();
         Some(handed_out)
     }
@@ -254,6 +263,9 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
     /// If another queue handed the ticket out.
     pub fn done(&mut self, now: Time, ticket: Ticket) {
         self.advance(now);
+        if self.successes.is_some() && self.entries.contains(ticket.slot as usize) {
+            self.judge_attempt(ticket.slot);
+        }
         let Some(entry) = self.entries.get_mut(ticket.slot as usize) else { foreign_ticket() };
         let number = TicketNumber(ticket.number);
         match entry.stage {
@@ -324,6 +336,9 @@ impl<K> WorkQueue<K> {
 
     /// Queues a key, or merges the add if the key is queued already. A key in processing is marked to run again.
     fn make_ready(&mut self, slot: u32, priority: Priority, origin: Origin, at: Time) {
+        if let Some(successes) = self.successes.as_mut().filter(|_| origin != Origin::CHANGE) {
+            successes.doubt(slot);
+        }
         let entry = &mut self.entries[slot as usize];
         if entry.stage.place() != Place::Ready {
             entry.rank = entry.rank.after_add(priority);
@@ -426,6 +441,9 @@ impl<K> WorkQueue<K> {
             let found = self.table.find_entry(entry.hash, |at| *at == slot);
             found.expect("every entry is in the table").remove();
             self.entries.remove(slot as usize);
+            if let Some(successes) = &mut self.successes {
+                successes.remove(slot);
+            }
         }
     }
 }

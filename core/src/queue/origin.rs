@@ -12,6 +12,9 @@ impl Origin {
     /// A timer for a run in which only the library has work to do. Any other add of the key replaces this origin.
     pub(crate) const FOLLOW_UP: Origin = Origin(u16::MAX - 1);
 
+    /// A change of an object, in a queue without a controller. It is never a retry.
+    pub(crate) const CHANGE: Origin = Origin(u16::MAX - 2);
+
     pub(crate) const fn from_number(source: u16) -> Self {
         Origin(source)
     }

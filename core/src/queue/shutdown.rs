@@ -15,10 +15,13 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
     ///
     /// A plain delay counts only if the key has no cached object. Otherwise it is a periodic check, which never ends.
     pub(crate) fn is_unfinished(&self, key: &K, is_cached: bool) -> bool {
-        let was_dropped = self.dropped.as_ref().is_some_and(|dropped| dropped.contains(&self.hasher.hash_one(key)));
-        was_dropped
+        self.was_dropped(key)
             || self.find(key).is_some_and(|slot| self.bursts.due(slot).is_some())
             || self.state(key).is_some_and(|state| state.place != Place::Idle || state.retries > 0 || !is_cached)
+    }
+
+    pub(super) fn was_dropped(&self, key: &K) -> bool {
+        self.dropped.as_ref().is_some_and(|dropped| dropped.contains(&self.hasher.hash_one(key)))
     }
 
     /// Notes an add that comes after the shutdown.

@@ -3,13 +3,15 @@
 //! ```text
 //! SavingReport ─► Rereading ─┬─► ReadingSchemas ─► RecordingInstallation ─► AddingFinalizer ─► RetiringFinalizers
 //!                            │                                               ─► ReadingNotes ─► RewritingNotes
-//!                            └─ the parent is leaving ─► FindingFinalizers ─► ReportingFinalizers or WarningOfDeletion
+//!                            └─ the parent is leaving ─► FindingFinalizers ─► ReportingFinalizers, WarningOfDeletion
+//!                                                                                or RestoringFinalizer
 //! ```
 //!
 //! `ReadingNamespace` ends both paths if the parent may have children elsewhere.
 //!
 //! Each state sends a request only if one is needed. A parent is *leaving* if it is being deleted, or if
-//! `Controller::only` rejects it. *Notes* are annotations of the parent that record which children were created.
+//! `Controller::only` rejects it. No cleanup runs for a living parent of the program's own kind.
+//! *Notes* are annotations of the parent that record which children were created.
 
 use super::caches::Cached;
 use super::failure::{ErrorClass, Failure};
@@ -85,6 +87,8 @@ enum State<'a> {
     ReportingFinalizers(Box<WriteReport<'a>>),
     /// An Event says that a deleted parent waits for another installation.
     WarningOfDeletion,
+    /// The edit that has deselected the parent has also removed the finalizer, which its deletion will need.
+    RestoringFinalizer,
     Done,
 }
 
@@ -137,6 +141,17 @@ impl<'a> Begin<'a> {
             return leave_to_other_installation(machine, self.cached);
         }
 
+        if machine.rules.policy.defers_cleanup(machine.parent.is_terminating) {
+            if has_own_finalizer(machine, self.cached) {
+                return defer_cleanup(machine);
+            }
+            return if owes_cleanup(machine) {
+                machine.send(Request::ReadParent, State::FindingFinalizers)
+            } else {
+                State::Done
+            };
+        }
+
         if self.may_need_cleanup(machine) && !machine.run.is_plan() {
             if let Some(since) = machine.run.waiting_since {
                 machine.memory.cleanup_time().left_queue(machine.clocks.now, since);
@@ -161,12 +176,15 @@ impl<'a> Begin<'a> {
         if is_left_to_other(machine, &live) {
             return leave_to_other_installation(machine, &live);
         }
-        let present = Cached::finalizers(&live);
-        if machine.rules.policy.finalizers().any(|own| present.contains(&own.as_str())) {
+        let policy = &machine.rules.policy;
+        if let Some(name) = policy.finalizer.clone().filter(|_| policy.defers_cleanup(machine.parent.is_terminating)) {
+            return machine.send(Request::AddFinalizer { parent: live, name, note: None }, State::RestoringFinalizer);
+        }
+        if has_own_finalizer(machine, &live) {
             // From now on, removing the finalizer by hand means to skip the cleanup.
             machine.memory.rely_on_finalizer();
         } else if !owes_cleanup(machine) {
-            return self.report_finalizers(machine, &present);
+            return self.report_finalizers(machine, &Cached::finalizers(&live));
         }
         machine.memory.cleanup_time().mark_active(machine.clocks.now);
         machine.run.begin_cleanup(live.clone());
@@ -324,6 +342,7 @@ impl Procedure for Begin<'_> {
                 },
                 State::ReportingFinalizers(write) => ready!(write.advance(machine)).map(|_| State::Done)?,
                 State::WarningOfDeletion => ready!(machine.completion()).map(|()| State::Done)?,
+                State::RestoringFinalizer => ready!(machine.completion()).map(|()| defer_cleanup(machine))?,
                 State::Done if needs_namespace(machine) => machine.send(Request::GetNamespace, State::ReadingNamespace),
                 State::Done => return Poll::Ready(self.finish(machine)),
                 State::ReadingNamespace => {
@@ -353,6 +372,22 @@ fn is_outdated_canary(machine: &Machine<'_>, cached: &dyn Cached) -> bool {
     cached.label(ROLLOUT_ANNOTATION) == Some(CANARY)
         && !machine.is_parent_leaving()
         && !fleet.state(&machine.parent.key).is_some_and(|state| fleet.rules().has_completed(&state))
+}
+
+fn has_own_finalizer(machine: &Machine<'_>, parent: &dyn Cached) -> bool {
+    let present = parent.finalizers();
+    machine.rules.policy.finalizers().any(|own| present.contains(&own.as_str()))
+}
+
+/// Goes on to prune the children of a deselected parent, and leaves its cleanup to its deletion.
+fn defer_cleanup<'a>(machine: &mut Machine<'_>) -> State<'a> {
+    // From now on, removing the finalizer by hand means to skip the cleanup.
+    machine.memory.rely_on_finalizer();
+    machine.notify(Notice::PlanCleanupDeferred);
+    let message = "the operator no longer selects this object, so it prunes its children and does not reconcile it. Its \
+                   outside resources stay until it is deleted";
+    machine.run.warn_later(Readiness::failed("CleanupDeferred", message));
+    State::Done
 }
 
 /// Ends without a teardown, because the deselected `parent` records another installation.

@@ -6,6 +6,7 @@
 //! | None | It is recorded, and reconciled. | It is torn down. |
 //! | Another | It is recorded, and reconciled. | It is left alone. If its deletion hangs, it gets an Event. |
 //! | This one for the children, and another for the finalizer | It is recorded, and reconciled. | Its children go. The cleanup is the other's. |
+//! | Another for the children, and this one for the finalizer | It is recorded, and reconciled. | It is left alone until it is deleted. The cleanup is this one's. |
 //!
 //! A selected parent that is being deleted runs its cleanup, whatever the record says.
 
@@ -34,7 +35,10 @@ pub fn is_of_other_installation(rules: &Rules, parent: &dyn Cached) -> bool {
 
 /// True if `Controller::only` rejects `parent`, and this installation must not tear it down.
 pub(super) fn is_left_to_other(machine: &Machine<'_>, parent: &dyn Cached) -> bool {
-    obeyed_installation(machine).is_some() && is_of_other_installation(machine.rules, parent)
+    let has_to_clean_up =
+        |ours: &Installation| machine.parent.is_terminating && ours.owns_finalizer(|name| parent.annotation(name));
+    obeyed_installation(machine).is_some_and(|ours| !has_to_clean_up(ours))
+        && is_of_other_installation(machine.rules, parent)
 }
 
 /// Like [`is_left_to_other`], for `live`, the parent on the server during a teardown.

@@ -107,6 +107,8 @@ pub enum Notice {
     PlanPaused,
     /// A plan shows the parent as held.
     PlanHeld,
+    /// A plan shows that the parent is no longer selected, and that its cleanup waits for its deletion.
+    PlanCleanupDeferred,
 }
 
 /// What was done to a child.

@@ -16,6 +16,8 @@ pub struct Policy {
     pub ready_type: Option<String>,
     /// That condition is this controller's, because the user has named it or has shown that the kind is the program's.
     pub owns_condition: bool,
+    /// The parents' kind is the program's own, so only the deletion of a parent runs its cleanup.
+    pub has_own_kind: bool,
     /// `status.observedGeneration` is another controller's.
     pub leaves_generation: bool,
     /// The controller has `Controller::only`.
@@ -74,8 +76,9 @@ impl Policy {
     }
 
     /// Notes that the kind of the `parents` is the program's own. A built-in kind never is.
-    pub fn claim_status(&mut self, parents: &Resource) {
-        self.owns_condition |= !is_built_in_group(&parents.group);
+    pub fn claim_kind(&mut self, parents: &Resource) {
+        self.has_own_kind = !is_built_in_group(&parents.group);
+        self.owns_condition |= self.has_own_kind;
     }
 
     /// Checks that the `Ready` of the `parents` is this controller's, if it is to write that.
@@ -97,6 +100,11 @@ impl Policy {
     /// True if a parent that `Controller::only` rejects can have something to lose.
     pub fn tears_down(&self, has_children: bool) -> bool {
         self.has_only && (has_children || self.finalizers().next().is_some())
+    }
+
+    /// True if a leaving parent has to keep its finalizer for a later cleanup, because it is still alive.
+    pub fn defers_cleanup(&self, is_terminating: bool) -> bool {
+        self.has_own_kind && self.finalizer.is_some() && !is_terminating
     }
 
     /// The controller's finalizers, current and retired.

@@ -17,24 +17,28 @@ const MIN_BYTES: usize = 4;
 /// Of a longer value, such as a Helm release, a cache keeps only the passwords a second time.
 const MAX_KEPT_BYTES: usize = 4096;
 
-/// The Secrets and the lists of Secrets that one reconcile has read, as JSON.
+/// The Secrets and the lists of Secrets that one reconcile has read or applied, as JSON.
 #[derive(Clone, Default)]
 pub struct FetchedSecrets(BTreeSet<Arc<[u8]>>);
 
 /// A Secret, or a list of them. The metadata would cost more to parse than the data.
 #[derive(Default, Deserialize)]
-#[serde(default)]
+#[serde(default, rename_all = "camelCase")]
 struct Secrets {
     data: Value,
+    /// Only a Secret that the reconciler applies has it.
+    string_data: Value,
     items: Option<Vec<Secrets>>,
 }
 
 /// The decoded values in the JSON of a Secret, or of a list of them.
 fn values(json: &[u8]) -> Vec<Vec<u8>> {
-    let Secrets { data, items } = serde_json::from_slice(json).unwrap_or_default();
+    let Secrets { data, string_data, items } = serde_json::from_slice(json).unwrap_or_default();
     let all_data = items.iter().flatten().map(|item| &item.data).chain([&data]);
     let encoded = all_data.filter_map(Value::as_object).flat_map(Map::values).filter_map(Value::as_str);
-    encoded.filter_map(|text| STANDARD.decode(text).ok()).filter(|bytes| bytes.len() >= MIN_BYTES).collect()
+    let plain = string_data.as_object().into_iter().flat_map(Map::values).filter_map(Value::as_str).map(Vec::from);
+    let decoded = encoded.filter_map(|text| STANDARD.decode(text).ok());
+    decoded.chain(plain).filter(|bytes| bytes.len() >= MIN_BYTES).collect()
 }
 
 /// Reduces the JSON of a Secret to what [`FetchedSecrets`] needs. The result is empty if that is nothing.

@@ -5,7 +5,8 @@
 //!     ├ it is the only one ──► done
 //!     └ there are more ──► list at `resourceVersion=0`
 //!                              ├ at V or later ──────► done
-//!                              └ older, or it fails ─► consistent pages
+//!                              ├ older, or cut off ──► consistent pages
+//!                              └ refused, as by 429 ─► the same again, and pages after three refusals
 //! ```
 //!
 //! The watch cache ignores the limit at version 0, and sends everything in one compressed response. Pages would take a
@@ -37,8 +38,16 @@ impl Reflector {
         true
     }
 
+    /// Rules out further cached lists, if the list with this `freshness` is one.
+    pub(super) fn give_up_cached_list(&mut self, freshness: &Freshness) {
+        if matches!(freshness, Freshness::CachedSince(_)) {
+            self.fallbacks.give_up_cached_list();
+        }
+    }
+
     /// Lists in pages, because the watch cache lags. That is normal before Kubernetes 1.31, so it is not reported.
     pub(super) fn cached_list_too_old(&mut self, now: Time) {
+        self.fallbacks.give_up_cached_list();
         self.discard();
         self.begin_pages(now);
     }

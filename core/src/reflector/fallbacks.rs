@@ -5,7 +5,8 @@
 //! | Preferred | Fallback | Until |
 //! |---|---|---|
 //! | a list, with `ListStrategy::Auto` | a streaming list, if the role forbids `list` | the informer stops |
-//! | a first list from the watch cache | pages | the informer stops |
+//! | a first list from the watch cache | pages, if that is old or cut off | the informer stops |
+//! | | pages, if the server keeps refusing it | the next relist |
 //! | a streaming list | a paged list | the informer stops |
 //! | a relist in one response | pages | the informer stops |
 //! | the configured page size | smaller pages | a paged list is committed |
@@ -21,12 +22,34 @@ const MIN_PAGE_SIZE: usize = 20;
 /// How many watches in a row are reported as failed with 405 before that counts as normal for the resource.
 const REPORTED_REJECTIONS: u32 = 3;
 
+/// How many cached lists in a row may fail for no reason of their own, before this list goes on in pages. An overloaded
+/// server may refuse only the large requests.
+const CACHED_LIST_TRIES: u32 = 3;
+
+/// Whether a list with several pages is going to try the watch cache.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum CachedList {
+    /// It has been sent this often, and no response has shown whether it works.
+    Undecided {
+        tries: u32,
+    },
+    /// The current list has used its tries, and the next gets new ones.
+    Postponed,
+    Decided,
+}
+
+impl Default for CachedList {
+    fn default() -> Self {
+        CachedList::Undecided { tries: 0 }
+    }
+}
+
 /// What earlier responses have shown about how to list and watch.
 #[derive(Default)]
 pub(super) struct Fallbacks {
     /// `ListStrategy::Auto` prefers a list to a streaming list.
     lists_first: bool,
-    has_tried_cached_list: bool,
+    cached_list: CachedList,
     has_committed_pages: bool,
     /// `ListStrategy::Auto` uses only paged lists from now on.
     is_streaming_disabled: bool,
@@ -55,9 +78,28 @@ impl Fallbacks {
         self.lists_first && !self.has_committed_pages
     }
 
-    /// Returns true at most once, so that a lagging cache or a limit on the response is met only once.
+    /// Returns true if the watch cache's list is to be sent now.
     pub(super) fn take_cached_list_attempt(&mut self) -> bool {
-        self.is_first_auto_list() && !core::mem::replace(&mut self.has_tried_cached_list, true)
+        let CachedList::Undecided { tries } = self.cached_list else { return false };
+        let is_sent = self.lists_first && tries < CACHED_LIST_TRIES;
+        self.cached_list = if is_sent { CachedList::Undecided { tries: tries + 1 } } else { CachedList::Postponed };
+        is_sent
+    }
+
+    /// True if a relist has to begin with a consistent page, so that it can try the watch cache.
+    pub(super) fn has_postponed_cached_list(&self) -> bool {
+        self.lists_first && self.has_committed_pages && self.cached_list != CachedList::Decided
+    }
+
+    /// Records that the watch cache lags, is missing, or has met a limit on the response. Those would happen again.
+    pub(super) fn give_up_cached_list(&mut self) {
+        self.cached_list = CachedList::Decided;
+    }
+
+    /// Records that the watch cache has sent the collection in one response, as it then does for a relist.
+    pub(super) fn cached_list_was_whole(&mut self) {
+        self.cached_list = CachedList::Decided;
+        self.pages_relists = false;
     }
 
     /// Records that a list without a limit has failed in a way that its size may have caused.
@@ -139,6 +181,10 @@ impl Fallbacks {
     /// Records that a paged list was committed at `version`, which is empty if the list had none.
     pub(super) fn pages_committed(&mut self, version: &Version) {
         self.has_committed_pages = true;
+        self.cached_list = match self.cached_list {
+            CachedList::Postponed => CachedList::default(),
+            CachedList::Undecided { .. } | CachedList::Decided => CachedList::Decided,
+        };
         self.reduced_page_size = None;
         self.is_unversioned = version.is_empty();
     }

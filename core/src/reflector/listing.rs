@@ -12,7 +12,7 @@ use super::backoff::{Delay, Next};
 use super::cursor::Freshness;
 use super::exchange::Exchange;
 use super::failure::{Fault, reason};
-use super::progress::Meter;
+use super::progress::{ListProgress, Meter};
 use super::stream::MAX_BYTES_PER_FEED;
 use super::tuning::Tuning;
 use super::{CompleteList, Effect, End, ItemSource, Phase, Reflector, State};
@@ -108,6 +108,13 @@ impl Reflector {
         }
     }
 
+    /// Reports what the list `attempt` has delivered, if its meter has returned that.
+    pub(super) fn report_progress(&mut self, attempt: u64, progress: Option<ListProgress>) {
+        if let Some(progress) = progress {
+            self.effects.push_back(Effect::Progress(self.headway.judge(attempt, progress)));
+        }
+    }
+
     /// How fresh the next list must be.
     pub(super) fn freshness(&self) -> Freshness {
         if self.is_catching_up() { Freshness::Latest } else { self.cursor.freshness() }
@@ -118,6 +125,9 @@ impl Reflector {
         // The server may ignore the limit at any other version.
         if let Some(limit) = self.fallbacks.reduced_page_size() {
             return self.begin_pages_at(now, Freshness::Latest, limit);
+        }
+        if self.fallbacks.has_postponed_cached_list() {
+            return self.begin_pages_at(now, Freshness::Latest, self.config.page_size);
         }
         let freshness = self.freshness();
         // The watch cache can serve an unpaged list at our version, whereas pages would be read from etcd.
@@ -163,6 +173,7 @@ impl Reflector {
     fn next_page(&mut self, now: Time, mut listing: Listing, token: String) {
         listing.pages += 1;
         listing.page_objects = 0;
+        self.give_up_cached_list(&listing.freshness);
         if self.cursor.version().is_unset() || self.fallbacks.is_first_auto_list() {
             self.fallbacks.first_list_was_paged();
         }
@@ -204,7 +215,7 @@ impl Reflector {
                     listing.item_has_version = Some(batch.iter().any(|item| !item.version.is_empty()));
                 }
                 listing.page_objects += batch.len();
-                self.effects.extend(listing.meter.count(now, &batch).map(Effect::Progress));
+                self.report_progress(listing.attempt, listing.meter.count(now, &batch));
                 self.emit_items(listing.attempt, ItemSource::List, batch);
                 self.state = State::Listing(listing);
                 more
@@ -298,6 +309,9 @@ impl Reflector {
             self.discard();
             self.begin_pages_at(now, Freshness::Latest, self.config.page_size);
             return;
+        }
+        if matches!(listing.freshness, Freshness::CachedSince(_)) && listing.pages == 1 {
+            self.fallbacks.cached_list_was_whole();
         }
         self.catch_up.listed(listing.meter.bytes());
         self.presence.listed(listing.meter.objects());
@@ -460,6 +474,7 @@ impl Reflector {
 
     /// Makes relists use pages if `listing` has none, because it may have met a limit of the server or a proxy.
     fn list_cut_off(&mut self, listing: &Listing) {
+        self.give_up_cached_list(&listing.freshness);
         if listing.limit == 0 {
             self.fallbacks.unpaged_list_cut_off();
         }

@@ -76,7 +76,7 @@ mod phase;
 mod polling;
 pub(crate) mod probe_budget;
 mod probing;
-mod progress;
+pub(crate) mod progress;
 mod requests;
 mod restore_check;
 pub(crate) mod rollback;
@@ -115,6 +115,7 @@ use idle_timeout::IdleTimeout;
 use listing::Listing;
 use opening::Opening;
 use probing::Probing;
+use progress::Headway;
 use requests::Requests;
 use restore_check::RestoreCheck;
 use streaming::Streaming;
@@ -236,6 +237,7 @@ pub(crate) struct Reflector {
     wall_clock: WallClock,
     catch_up: CatchUp,
     presence: Presence,
+    headway: Headway,
     health: Record,
     repeats: Repeats,
 }
@@ -259,6 +261,7 @@ impl Reflector {
             wall_clock: WallClock::default(),
             catch_up: CatchUp::default(),
             presence: Presence::default(),
+            headway: Headway::default(),
             health: Record::default(),
             repeats: Repeats::default(),
             config,

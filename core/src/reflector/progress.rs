@@ -1,4 +1,4 @@
-//! Counts what a list has delivered so far.
+//! Counts what a list has delivered so far, and decides whether that brings it closer to its end.
 
 use crate::time::{Duration, Time};
 use crate::wire::RawBatch;
@@ -6,6 +6,10 @@ use core::fmt;
 
 /// The minimum time between two reports. A list that is faster than this reports nothing.
 const INTERVAL: Duration = Duration::from_secs(1);
+
+/// How often a list may start over and still count as progressing. The fallbacks need two: from one response to pages, and
+/// from those to smaller pages.
+const MAX_RESTARTS: u32 = 2;
 
 /// How much of a list or streaming list has arrived. A list that is retried counts from zero again.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -17,6 +21,12 @@ pub struct ListProgress {
     pub bytes: u64,
     /// The server's estimate of the number of objects. Only paged lists without a selector have one.
     pub total: Option<u64>,
+    is_headway: bool,
+}
+
+/// False if the list keeps starting over, and has delivered this much before.
+pub fn is_headway(progress: &ListProgress) -> bool {
+    progress.is_headway
 }
 
 impl fmt::Display for ListProgress {
@@ -26,6 +36,26 @@ impl fmt::Display for ListProgress {
             write!(f, " of about {total}")?;
         }
         write!(f, " objects ({}.{} MB)", self.bytes / 1_000_000, self.bytes / 100_000 % 10)
+    }
+}
+
+/// The progress of all attempts at the first list. Those that have ended before their first report do not count.
+#[derive(Default)]
+pub(super) struct Headway {
+    last_attempt: Option<u64>,
+    restarts: u32,
+    most_objects: u64,
+}
+
+impl Headway {
+    /// Completes a report of the list `attempt`.
+    pub(super) fn judge(&mut self, attempt: u64, progress: ListProgress) -> ListProgress {
+        if self.last_attempt.replace(attempt).is_some_and(|last| last != attempt) {
+            self.restarts = self.restarts.saturating_add(1);
+        }
+        let is_record = progress.objects > self.most_objects;
+        self.most_objects = self.most_objects.max(progress.objects);
+        ListProgress { is_headway: is_record || self.restarts <= MAX_RESTARTS, ..progress }
     }
 }
 

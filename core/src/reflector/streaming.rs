@@ -146,7 +146,7 @@ impl Reflector {
                     if streaming.initial_events.is_progress(&batch) {
                         streaming.exchange.last_object = now;
                     }
-                    self.effects.extend(streaming.meter.count(now, &batch).map(Effect::Progress));
+                    self.report_progress(streaming.attempt, streaming.meter.count(now, &batch));
                     self.emit_items(streaming.attempt, ItemSource::List, batch);
                 }
                 Piece::Control(Control::Bookmark { version, initial_events_end: true }) => {

@@ -45,7 +45,7 @@ pub struct Goal {
 pub enum Seen<T> {
     /// The object, at that version or a later one. It may have been recreated since.
     Present(Obj<T>),
-    /// The object has been deleted, or is outside the informer's scope.
+    /// The object has been deleted, or is outside the informer's selectors, filter or shard.
     Absent,
     /// An older version, although the cache has caught up. The requested version did not belong to this object, or was
     /// lost in a restore.

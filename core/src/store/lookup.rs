@@ -25,7 +25,7 @@ pub enum Lookup<T> {
     /// The newest version that the cache has received, or has loaded from saved state. During an outage, and while the
     /// namespace is forbidden, that is the last known state.
     Present(Obj<T>),
-    /// The object does not exist, or is outside the informer's namespaces, selectors, filter or shard.
+    /// The object does not exist, or is outside the informer's selectors, filter, shard or editable set of namespaces.
     Gone,
     /// The object exists, but its newest version could not be decoded. Do not treat it as deleted.
     Undecodable(Undecodable<T>),
@@ -34,6 +34,8 @@ pub enum Lookup<T> {
     /// - The informer has not synced. Saved state is not a sync.
     /// - The server has refused the informer with a 403, and no watch has opened since.
     /// - One of those is true of the key's namespace, in a multi-namespace informer.
+    /// - The key is outside the namespace of the informer or the lister, or lacks a namespace. That
+    ///   [is permanent](UnknownCause::is_permanent), so trying again does not help.
     /// - The informer has ended without a call to `stop`, for example because its factory was dropped.
     ///
     /// A bare [`Store`](super::Store) has no informer, and never returns this.
@@ -66,16 +68,31 @@ impl<T> fmt::Debug for Lookup<T> {
 ///
 /// `Display` prints the key, the cause and the informer's last failure on one line.
 #[derive(Clone)]
-pub struct UnknownCause(Box<str>);
+pub struct UnknownCause {
+    message: Box<str>,
+    is_permanent: bool,
+}
 
-/// Creates a cause with this message, which must have no control characters.
+impl UnknownCause {
+    /// True if this cache will never know, because it does not watch the place where the object would be.
+    pub fn is_permanent(&self) -> bool {
+        self.is_permanent
+    }
+}
+
+/// Creates a cause that can pass. The message must have no control characters.
 pub fn unknown_cause(message: String) -> UnknownCause {
-    UnknownCause(message.into())
+    UnknownCause { message: message.into(), is_permanent: false }
+}
+
+/// Like [`unknown_cause`], for a cause that [is permanent](UnknownCause::is_permanent).
+pub fn permanent_cause(message: String) -> UnknownCause {
+    UnknownCause { is_permanent: true, ..unknown_cause(message) }
 }
 
 impl fmt::Display for UnknownCause {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
+        f.write_str(&self.message)
     }
 }
 

@@ -12,6 +12,8 @@ impl RequestReport {
         let is_watch = || self.target.split(['?', '&']).any(|pair| matches!(pair, "watch=true" | "watch=1"));
         let verbs: &[&str] = match (self.method, path.name) {
             ("POST", _) => &["create"],
+            // An update that has created the object, as it may with a Lease.
+            ("PUT", _) if self.code == Some(201) => &["update", "create"],
             ("PUT", _) => &["update"],
             // An apply that has created the object.
             ("PATCH", _) if self.code == Some(201) => &["patch", "create"],

@@ -158,6 +158,23 @@ fn flush_ignores_a_stopped_informer_once_another_fills_the_queue() {
 }
 
 #[test]
+fn flush_fails_for_a_stopped_informer_although_one_of_another_kind_fills_the_queue() {
+    on_runtime(|| {
+        let served = serve();
+        let queue = WorkQueue::new();
+        let stopped = factory(&served);
+        stopped.informer::<ConfigMap>().enqueue_to(&queue);
+        block_on(stopped.stop(STOP)).unwrap();
+
+        let running = factory(&served);
+        running.informer::<Widget>().enqueue_to(&queue);
+        running.start();
+        assert_eq!(flush(&queue), Err(FlushError::Stopped));
+        block_on(running.stop(STOP)).unwrap();
+    });
+}
+
+#[test]
 fn flush_names_a_namespace_that_the_sync_has_left_out() {
     on_runtime(|| {
         let served = serve();
@@ -173,7 +190,17 @@ fn flush_names_a_namespace_that_the_sync_has_left_out() {
         assert_eq!(flush(&queue), Ok(()));
 
         namespaces.add("web").unwrap();
-        assert_eq!(flush(&queue), Err(FlushError::NamespaceNotReady(r#"configmaps in namespace "web""#.into())));
+        let [web, shop] = ["web", "shop"].map(|name| format!("configmaps in namespace {name:?}"));
+        eventually("the 403", || flush(&queue) == Err(FlushError::NamespaceForbidden(web.clone())));
+
+        // A namespace for which it is worth waiting comes first.
+        served.with(|server, _| {
+            server.clear_faults();
+            server.inject(informer_sim::Fault::fail(500).method("GET").always());
+        });
+        namespaces.add("shop").unwrap();
+        assert_eq!(flush(&queue), Err(FlushError::NamespaceNotReady(shop)));
+        namespaces.remove("shop");
         served.with(|server, _| server.clear_faults());
         eventually("the namespace is listed", || flush(&queue).is_ok());
         assert_eq!(collector.take_flushed(), ["1"]);

@@ -28,6 +28,7 @@ pub(crate) mod host;
 mod informer;
 mod joins;
 mod lookups;
+mod lost_deletions;
 mod mock_server;
 pub(crate) mod reconciles;
 mod saving;

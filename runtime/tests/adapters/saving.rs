@@ -99,20 +99,3 @@ fn save_waits_for_the_acknowledgement_of_an_item() {
         assert!(consumer.join().unwrap());
     });
 }
-
-#[test]
-fn drain_and_save_works_without_a_schema() {
-    on_runtime(|| {
-        let served = serve();
-        put(&served, "web/a", "1");
-        let factory = factory(&served);
-        let maps = factory.informer_with(InformerSpec::<ConfigMap>::new());
-        let log = Log::default();
-        let registration = maps.handle(log.handler());
-        factory.start();
-
-        assert_eq!(block_on(maps.drain_and_save(LONG)).unwrap().objects().len(), 1);
-        wait_finished(&registration);
-        assert_eq!(log.lines(), ["*web/a=1"]);
-    });
-}

@@ -151,13 +151,15 @@ fn saved_keeps_a_deletion_that_a_handler_has_not_reached_and_hides_it_from_liste
         let (_, _release) = super::backlog::blocked_handler(&maps, "audit", &log);
         log.wait_for(1);
         delete_from_cache(&served, &maps, "web/a");
-        put_in_cache(&served, &maps, "web/a", "2");
         let saved = maps.saved().unwrap();
 
         let next_factory = factory(&served);
-        let preloaded = next_factory.informer_with(saving_spec().preloaded(saved.clone())).lister().list();
-        assert_eq!(Vec::from_iter(preloaded.iter().map(|map| map.text())), ["2"]);
-        assert_eq!(next_run(&served, saved), ["*web/a=1", "?web/a=1", "*web/a=2"]);
+        assert!(next_factory.informer_with(saving_spec().preloaded(saved.clone())).lister().list().is_empty());
+        assert_eq!(next_run(&served, saved), REPORTED);
+
+        // The handler may get to the new object after the save, and its cleanup must then not be repeated.
+        put_in_cache(&served, &maps, "web/a", "2");
+        assert_eq!(next_run(&served, maps.saved().unwrap()), ["*web/a=2"]);
     });
 }
 

@@ -27,7 +27,7 @@ fn drop_factory(factory: FactoryCore) {
 }
 
 #[test]
-fn read_panics_ten_seconds_after_the_factory_was_dropped() {
+fn read_panics_a_minute_after_the_factory_was_dropped() {
     let factory = factory();
     let informer = factory.informer(spec()).unwrap();
     let lister = informer.lister();
@@ -37,7 +37,7 @@ fn read_panics_ten_seconds_after_the_factory_was_dropped() {
     advance(60);
     drop_factory(factory);
 
-    advance(10);
+    advance(60);
     assert_eq!(["web/a", "web/b"].map(|key| look_up(&lister, key)), ["present", "its factory was dropped"]);
     advance(1);
     let panics = [
@@ -56,17 +56,29 @@ fn read_panics_ten_seconds_after_the_factory_was_dropped() {
 }
 
 #[test]
-fn read_panics_ten_seconds_after_the_last_lease_was_dropped() {
+fn read_panics_a_minute_after_the_last_lease_was_dropped() {
     let factory = factory();
     let (informer, lease) = factory.lease(spec()).unwrap();
     TestDriver::take(&factory).list(&["a"]);
     let second = lease.clone();
     drop(lease);
-    advance(11);
+    advance(61);
     assert_eq!(informer.lister().len(), 1);
     drop(second);
-    advance(11);
+    advance(61);
     assert!(panic_of(|| informer.lister().len()).contains("its last Leased handle was dropped"));
+}
+
+#[test]
+fn dropped_factory_fails_neither_a_save_nor_a_read_of_an_informer_that_was_never_started() {
+    let factory = factory();
+    let started = factory.informer(spec().schema("pods")).unwrap();
+    TestDriver::take(&factory).list(&["a"]);
+    let unstarted = factory.informer(spec().namespace("web")).unwrap();
+    drop_factory(factory);
+    advance(3_600);
+    assert_eq!(started.saved().unwrap().objects().len(), 1);
+    assert_eq!(look_up(&unstarted.lister(), "web/a"), "its factory was dropped");
 }
 
 #[test]

@@ -244,7 +244,7 @@ fn index_added_between_decode_and_commit_runs_unlocked_and_its_panic_quarantines
     let informer_core::store::Lookup::Undecodable(bad) = lister.lookup(&key("bad")) else { panic!("it exists") };
     assert!(bad.last_good().is_none() && bad.metadata().resource_version == "6");
     assert_eq!(["web", "db"].map(|namespace| lister.namespace(namespace).undecodable().len()), [1, 0]);
-    assert_eq!(format!("{:?}", lister.namespace("db").lookup(&key("bad"))), "Gone");
+    assert!(matches!(lister.namespace("db").lookup(&key("bad")), informer_core::store::Lookup::Unknown(_)));
     // The function panics on this version too, so the object stays quarantined.
     driver.watch("MODIFIED", "bad", 8, "");
     driver.watch("DELETED", "bad", 9, "");

@@ -45,15 +45,16 @@ impl TestDriver {
 }
 
 #[test]
-fn lookup_is_unknown_until_the_first_list_but_only_in_the_informers_namespace() {
+fn lookup_is_unknown_until_the_first_list_and_outside_the_informers_namespace() {
     let factory = factory();
     let lister = factory.informer(spec().namespace("web")).unwrap().lister();
     assert_eq!(look_up(&lister, "web/a"), "the informer is not started");
     let mut driver = TestDriver::take(&factory);
     assert_eq!(look_up(&lister, "web/a"), "the informer has not synced");
-    assert_eq!(look_up(&lister, "db/a"), "gone");
-    assert_eq!(look_up(&lister.namespace("db"), "web/a"), "gone");
+    assert_eq!(look_up(&lister, "db/a"), "it does not watch that namespace");
     driver.list(&["a"]);
+    assert_eq!(look_up(&lister, "db/a"), "it does not watch that namespace");
+    assert_eq!(look_up(&lister.namespace("db"), "web/a"), "the lister has another namespace");
     assert_eq!(["web/a", "web/b"].map(|key| look_up(&lister, key)), ["present", "gone"]);
 }
 

@@ -1,6 +1,7 @@
 //! One program that is installed twice, with `only` for each one's class.
 
 use super::*;
+use std::collections::BTreeSet;
 
 const FINALIZER: &str = "example.com/bucket";
 
@@ -93,10 +94,13 @@ fn assert_installations_leave_each_other_alone(site: &Site) {
     assert!(before.iter().all(Value::is_string) && uids() == before);
 
     site.edit("a1", json!({"class": "none"}));
-    until("the teardown", || site.get("dbs", "a1")["metadata"]["finalizers"].get(0).is_none());
-    assert!(site.get("services", "a1").is_null());
-    site.cluster.delete("dbs", &site.key("b1")).unwrap();
-    until("the deletion", || site.get("dbs", "b1").is_null());
+    until("the teardown", || site.get("services", "a1").is_null());
+    settle(site, &[&blue, &green]);
+    assert_eq!(cleanups.all(), [""; 0]);
+    for name in ["a1", "b1"] {
+        site.cluster.delete("dbs", &site.key(name)).unwrap();
+        until("the deletion", || site.get("dbs", name).is_null());
+    }
     settle(site, &[&blue, &green]);
     assert_eq!(cleanups.all(), ["blue: a1", "green: b1"]);
     assert_eq!(site.events("b1"), [""; 0]);
@@ -150,13 +154,20 @@ fn parent_that_moves_to_an_installation_with_another_name_loses_its_old_children
 }
 
 #[test]
-fn parent_that_moves_between_installations_without_children_loses_the_old_finalizer() {
+fn parent_that_has_moved_to_another_finalizer_gets_both_cleanups_when_it_is_deleted() {
+    for has_children in [false, true] {
+        assert_both_cleanups_run(has_children);
+    }
+}
+
+fn assert_both_cleanups_run(has_children: bool) {
     let site = Site::simulated();
     let cleanups = Cleanups::default();
     let install = |class: &'static str| {
         let cleanups = cleanups.clone();
         site.run(&with_lease(&site, class).controller(move |dbs: Controller<Db>| {
             let cleanups = cleanups.clone();
+            let dbs = if has_children { dbs.manages_kind::<Service>() } else { dbs };
             let members = dbs.only(move |db| db.spec["class"] == class);
             let reconciler = members.reconcile(|_, _| async { Ok(End::complete()) });
             reconciler.finalizer(&format!("example.com/{class}"), move |db, _| {
@@ -172,9 +183,76 @@ fn parent_that_moves_between_installations_without_children_loses_the_old_finali
     site.edit("db", json!({"class": "b"}));
     site.await_ready("db", "True Ready");
 
-    let _blue = install("a");
-    until("the old finalizer to go", || site.get("dbs", "db")["metadata"]["finalizers"] == json!(["example.com/b"]));
-    assert_eq!(cleanups.all(), ["a: db"]);
+    let blue = install("a");
+    settle(&site, &[&blue]);
+    assert_eq!(cleanups.all(), [""; 0]);
+
+    site.cluster.delete("dbs", &site.key("db")).unwrap();
+    until("the deletion", || site.get("dbs", "db").is_null());
+    assert_eq!(BTreeSet::from_iter(cleanups.all()), ["a: db", "b: db"].map(String::from).into());
+}
+
+fn assert_mistyped_class_runs_no_cleanup(site: &Site) {
+    let cleanups = Cleanups::default();
+    let names = ["a1", "a2", "a3"];
+    let running = install(site, "blue", "a", &cleanups);
+    for name in names {
+        site.create(name, json!({"class": "a"}));
+        site.await_ready(name, "True Ready");
+    }
+    running.stop().unwrap();
+
+    let mistyped = with_lease(site, "blue").controller(|dbs: Controller<Db>| {
+        declare_class(dbs.supports_plan(), "A").finalizer(FINALIZER, |_, _| async { Ok(End::complete()) })
+    });
+    let plan = site.plan(&mistyped);
+    assert!(plan.to_string().contains("their outside resources stay until they are deleted"), "{plan}");
+
+    let running = install(site, "blue", "A", &cleanups);
+    for name in names {
+        until("the teardown", || site.get("services", name).is_null());
+        until("the Event", || site.events(name).iter().any(|event| event.starts_with("CleanupDeferred: ")));
+        assert_eq!(site.get("dbs", name)["metadata"]["finalizers"], json!([FINALIZER]));
+    }
+    assert_eq!(cleanups.all(), [""; 0]);
+    site.cluster.delete("dbs", &site.key("a1")).unwrap();
+    until("the deletion", || site.get("dbs", "a1").is_null());
+    running.stop().unwrap();
+
+    let _running = install(site, "blue", "a", &cleanups);
+    until("the children", || site.list("services").len() == 2);
+    assert_eq!(cleanups.all(), ["blue: a1"]);
+}
+
+#[test]
+fn mistyped_class_runs_no_cleanup() {
+    assert_mistyped_class_runs_no_cleanup(&Site::simulated());
+}
+
+#[test]
+fn living_parent_of_another_operators_kind_is_cleaned_up_when_it_leaves() {
+    let site = Site::simulated();
+    site.cluster.apply(&crd().to_string()).unwrap();
+    let cleanups = Cleanups::default();
+    let record = cleanups.clone();
+    let guest = Operator::new("guest", "1").namespaces([&site.namespace]).controller(move |dbs| {
+        let record = record.clone();
+        declare_class(dbs, "a").condition_type("GuestReady").finalizer(FINALIZER, move |db, _| {
+            record.0.lock().unwrap().push(db.key().name().into());
+            async { Ok(End::complete()) }
+        })
+    });
+    let running = site.run(&guest);
+    for name in ["edited", "replaced"] {
+        site.create(name, json!({"class": "a"}));
+    }
+    settle(&site, &[&running]);
+
+    site.edit("edited", json!({"class": "none"}));
+    until("the finalizer to go", || site.get("dbs", "edited")["metadata"]["finalizers"].get(0).is_none());
+    let replacement = json!({"metadata": {"finalizers": null}, "spec": {"class": "none"}});
+    site.cluster.patch("dbs", &site.key("replaced"), &replacement).unwrap();
+    until("both cleanups", || cleanups.all() == ["edited", "replaced"]);
 }
 
 #[test]
@@ -336,6 +414,12 @@ mod live {
     #[ignore = "needs a live cluster"]
     fn two_installations_leave_each_others_parents_alone() {
         assert_installations_leave_each_other_alone(&Site::live("installed-twice"));
+    }
+
+    #[test]
+    #[ignore = "needs a live cluster"]
+    fn mistyped_class_runs_no_cleanup() {
+        assert_mistyped_class_runs_no_cleanup(&Site::live("mistyped-class"));
     }
 
     #[test]

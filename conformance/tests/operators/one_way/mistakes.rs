@@ -17,6 +17,12 @@ async fn reconcile(db: Obj<Db>, cx: Context<Db>) -> Result<End, ReconcileError> 
             let secret = json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "a"}, "stringData": {"p": "hunter2"}});
             return Err(format!("login with {}", cx.apply_child(&db, secret).await?.parse::<Value>()?["data"]).into());
         }
+        Some(member @ ("data" | "stringData")) => {
+            let value = if member == "data" { "aHVudGVyMg==" } else { "hunter2" };
+            let secret = json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "a"}, member: {"p": value}});
+            cx.apply_child(&db, secret).await?;
+            return Err(format!("login with hunter2 from {member}").into());
+        }
         _ => _ = cx.apply_child(&db, Child::new(generated_password()).create_only()).await?,
     }
     Ok(End::complete())
@@ -110,6 +116,10 @@ fn value_of_a_parsed_secret_is_not_in_ready() {
     let _running = start(&site);
     site.create("db", json!({"forgets": "secrecy"}));
     site.await_ready("db", r#"login with {"p":"<redacted>"}"#);
+    for member in ["data", "stringData"] {
+        site.edit("db", json!({"forgets": member}));
+        site.await_ready("db", &format!("login with <redacted> from {member}"));
+    }
 }
 
 mod live {

@@ -2,6 +2,7 @@
 #![allow(clippy::duplicate_mod)]
 
 mod fixtures;
+mod updates;
 
 #[path = "."]
 mod blocking {

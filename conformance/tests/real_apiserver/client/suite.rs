@@ -575,8 +575,9 @@ fn update_from_a_partial_type_erases_nothing() {
 
     let mut partial = wait(api.get(&key)).unwrap();
     partial.spec.template.spec.containers[0].image = "other".into();
-    let error = wait(api.update(&key, &partial)).unwrap_err();
-    assert!(error.is_not_sent() && error.to_string().contains("lacks spec.template.spec.containers[0]."), "{error}");
+    let mut expected = json!(wait(whole.get(&key)).unwrap().spec);
+    expected["template"]["spec"]["containers"][0]["image"] = "other".into();
+    assert_eq!(json!(wait(whole.update(&key, &partial)).unwrap().spec), expected);
     assert!(
         wait(api.update(&key, &PartialDeployment { metadata: stale.metadata, ..partial })).unwrap_err().is_conflict()
     );

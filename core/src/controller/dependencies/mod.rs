@@ -56,11 +56,7 @@ impl fmt::Display for Query {
 
 /// Passes the values that the index `name` has for `object` to `found`.
 pub fn index_values<T>(indexers: &Indexers<T>, name: &str, object: &Obj<T>, found: &mut dyn FnMut(&str)) {
-    let Some(index) = indexers.list.iter().find(|index| index.name() == name) else { return };
-    if index.is_by_namespace() {
-        found(object.key().namespace());
-    }
-    index.values(object).iter().for_each(|value| found(value.as_str()));
+    indexers.visit_values(name, object, found);
 }
 
 /// One query, and the keys whose reconciles have made it.

@@ -15,7 +15,7 @@ use crate::decode::filter::Filter;
 use crate::decode::salvage;
 use crate::guard::{Guard, drop_guarded};
 use crate::object::{DecodeError, Key, Obj, Resource, UidRef, Version};
-use crate::store::{AllValues, BadItem, Gone, Indexers, Item, Rejected, Slot};
+use crate::store::{AllValues, BadItem, Gone, GuessedValues, Indexers, Item, Rejected, Slot};
 use crate::wire::{ItemKind, RawItem, foreign};
 
 /// What one thread needs to decode items of a job.
@@ -60,7 +60,7 @@ impl<T> ItemDecoder<'_, T> {
         // Whether an item of a list needs a version is known only once the list is complete.
         let lacks_version = raw.version.is_empty() && raw.kind != ItemKind::Listed;
         match self.build(index, &raw, codec, &mut values) {
-            Err(error) => job.undecodable(index, &error).into_item(known),
+            Err(error) => job.quarantine(index, &error, Some(self.guess_values(index, &raw, codec))).into_item(known),
             Ok(object) if raw.kind == ItemKind::Deleted => Item::gone(known, Gone::Last(object)),
             Ok(object) if lacks_version => {
                 drop_guarded(self.guard, object);
@@ -75,6 +75,27 @@ impl<T> ItemDecoder<'_, T> {
                 Item::Fresh { known, fresh }
             }
         }
+    }
+
+    /// Runs the index functions on as much of an undecodable item as fits the type, if the codec asks for that.
+    fn guess_values(&self, index: usize, raw: &RawItem<'_>, codec: &Codec<T>) -> GuessedValues {
+        if !codec.approximates() || raw.kind == ItemKind::Deleted {
+            return GuessedValues::default();
+        }
+        // As in `build`, the object is stored outside the closure.
+        let mut object = None;
+        let mut guessed = None;
+        _ = self.guard.run(&mut || {
+            if let Some(value) = codec.approximate(raw.json, self.job.batch.is_protobuf(index)) {
+                let uid = UidRef::of(raw.uid);
+                let made = object.insert(Obj::made(self.maker, raw.namespace, raw.name, uid, raw.version, None, value));
+                guessed = Some(GuessedValues::of(self.indexes, Some(made)));
+            }
+        });
+        if let Some(object) = object {
+            drop_guarded(self.guard, object);
+        }
+        guessed.unwrap_or_else(|| GuessedValues::of(self.indexes, None))
     }
 
     /// Runs the user's code: deserialization, the transform, and the index functions, whose results go to `values`.
@@ -162,6 +183,11 @@ impl DecodeJob {
     /// Handles an item that has a key, but whose object cannot be built. A deletion still takes effect. Any other item
     /// is quarantined, with as much of its metadata as can be read.
     fn undecodable(&self, index: usize, error: &DecodeError) -> Unbuilt {
+        self.quarantine(index, error, None)
+    }
+
+    /// Like [`undecodable`](Self::undecodable), with the item's index values.
+    fn quarantine(&self, index: usize, error: &DecodeError, guessed: Option<GuessedValues>) -> Unbuilt {
         let raw = self.batch.get(index);
         let key = Key::new(raw.namespace, raw.name);
         let version = Version::new(raw.version);
@@ -169,6 +195,6 @@ impl DecodeJob {
             return Unbuilt::Gone { key, version };
         }
         let salvage = if self.batch.is_protobuf(index) { salvage::protobuf_metadata } else { salvage::metadata };
-        Unbuilt::Bad(Rejected::new(BadItem::new(Some(key), version, error), salvage(&raw)))
+        Unbuilt::Bad(Rejected::new(BadItem::new(Some(key), version, error), salvage(&raw), guessed))
     }
 }

@@ -14,7 +14,7 @@ mod probe;
 mod tests;
 
 pub(super) use probe::{MARKER, Misfit, segment};
-pub use probe::{Probe, probe};
+pub use probe::{Probe, probe, probe_object};
 
 use crate::object::json::decode_json;
 use crate::object::{DecodeError, Object, Resource};
@@ -60,9 +60,15 @@ pub enum Variants {
 
 /// Decodes as much of an undecodable parent as fits, also of its spec. The result must not be reconciled.
 pub fn approximate_parent<T: Object>(json: &[u8], resource: &Resource) -> Option<(T, Variants)> {
-    let mut parent = decode_json(json).ok()?;
-    let variants = fit(&mut parent, "", &Value::Null, probe::<T>)?;
-    Some((T::decode(parent.to_string().as_bytes(), resource).ok()?, variants))
+    let (json, variants) = approximate_json(json, probe::<T>)?;
+    Some((T::decode(json.as_bytes(), resource).ok()?, variants))
+}
+
+/// Edits an object until it fits the type of `probe`.
+pub(super) fn approximate_json(json: &[u8], probe: Probe) -> Option<(String, Variants)> {
+    let mut object = decode_json(json).ok()?;
+    let variants = fit(&mut object, "", &Value::Null, probe)?;
+    Some((object.to_string(), variants))
 }
 
 /// Like [`decode_parent`], with another function in place of [`Object::decode`].

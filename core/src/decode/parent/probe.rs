@@ -17,6 +17,8 @@
 //! | The struct `Status` | `/phase` | `phase` | |
 //! | The member `status` | `/status/phase` | | `phase` |
 
+use crate::object::Object;
+use crate::object::misspelling::misspelled_field;
 use crate::object::number::PlainNumber;
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -41,6 +43,11 @@ pub type Probe = fn(&Value) -> Result<(), Misfit>;
 /// Checks whether `document` fits `T`.
 pub fn probe<T: DeserializeOwned>(document: &Value) -> Result<(), Misfit> {
     T::deserialize(ValueProbe(document)).map(drop)
+}
+
+/// Like [`probe`], but it sees through a wrapper such as `Compact`.
+pub fn probe_object<T: Object>(document: &Value) -> Result<(), Misfit> {
+    T::deserialize_contents(ValueProbe(document))
 }
 
 /// A value that does not fit its type, or is missing.
@@ -144,6 +151,13 @@ impl fmt::Display for Misfit {
 
 impl core::error::Error for Misfit {}
 
+/// Rejects a member that is one of the unset `fields` in another spelling, as decoding does.
+fn check_spelling(members: &map::Map<String, Value>, fields: Names) -> Result<(), Misfit> {
+    let is_misspelled =
+        |name: &&String| misspelled_field(name.as_bytes(), fields).is_some_and(|it| !members.contains_key(it));
+    members.keys().find(is_misspelled).map_or(Ok(()), |name| Err(Misfit::default().prepend(name)))
+}
+
 struct ValueProbe<'de>(&'de Value);
 
 impl<'de> Deserializer<'de> for ValueProbe<'de> {
@@ -193,7 +207,8 @@ impl<'de> Deserializer<'de> for ValueProbe<'de> {
 
     fn deserialize_struct<V: Visitor<'de>>(self, _: &str, fields: Names, visitor: V) -> Result<V::Value, Misfit> {
         let members = self.0.as_object().ok_or_else(Misfit::default)?;
-        let result = visitor.visit_map(Members(members.iter().peekable()));
+        let result =
+            check_spelling(members, fields).and_then(|()| visitor.visit_map(Members(members.iter().peekable())));
         result.map_err(|misfit| Misfit { struct_fields: Some(fields), ..misfit })
     }
 

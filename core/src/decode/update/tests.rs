@@ -2,8 +2,12 @@ use super::*;
 use crate::object::Metadata;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::ToString;
+use alloc::vec;
+use alloc::vec::Vec;
+use core::cell::Cell;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use serde_json::json;
 
 #[derive(Deserialize, Serialize)]
 struct Own<S> {
@@ -17,7 +21,12 @@ fn object(spec: Value) -> Value {
 
 fn complete<S: Serialize + DeserializeOwned>(body: &Value, stored: &Value) -> Result<Value, Erasure> {
     let round_trip = |json: &Value| Ok(json!(serde_json::from_str::<Own<S>>(&json.to_string())?));
-    Ok(complete_update(body, stored, "", &round_trip)?.unwrap_or_else(|| body.clone()))
+    complete_with(body, stored, "", &round_trip)
+}
+
+fn complete_with(body: &Value, stored: &Value, subresource: &str, round_trip: RoundTrip<'_>) -> Result<Value, Erasure> {
+    let resource = &Resource::namespaced("apps", "v1", "deployments", "Deployment");
+    Update { resource, subresource, body, body_kind: BodyKind::Own, round_trip, cached: &[] }.complete(stored.clone())
 }
 
 /// The spec that is sent after a program has read `stored` as an `S`, and edited it.
@@ -95,29 +104,30 @@ fn type_that_reorders_a_list_never_moves_a_member_to_another_item() {
     let edit = |stored| update(&stored, |_: &mut BTreeSet<Item>| ());
     let stored = json!([{"n": 2, "x": "b"}, {"n": 1, "x": "a"}]);
     let insert = |n| update(&stored, |items: &mut BTreeSet<Item>| _ = items.insert(item(n)));
-    assert_eq!(insert(0), refused("spec[0].x"));
+    assert_eq!(insert(0), Ok(json!([stored[0], stored[1], {"n": 0}])));
     assert_eq!(insert(3), Ok(json!([stored[0], stored[1], {"n": 3}])));
     assert_eq!(edit(stored.clone()), Ok(stored.clone()));
-    assert_eq!(edit(json!([{"n": 2, "optional": true}, {"n": 1}])), Ok(json!([{"n": 1}, {"n": 2, "optional": true}])));
+    let stored = json!([{"n": 2, "optional": true}, {"n": 1}]);
+    assert_eq!(edit(stored.clone()), Ok(stored));
 }
 
 #[test]
 fn complete_type_that_skips_a_default_of_the_server_is_never_refused() {
     let stored = json!([{"n": 1, "optional": false, "time": null}, {"n": 2, "optional": true}]);
     let sent = update(&stored, |items: &mut Vec<Item>| *items = vec![item(2), item(3), item(4)]);
-    assert_eq!(sent, Ok(json!([{"n": 2}, {"n": 3}, {"n": 4}])));
+    assert_eq!(sent, Ok(json!([{"n": 2, "optional": false, "time": null}, {"n": 3}, {"n": 4}])));
     assert_eq!(update(&stored[1], |item: &mut Item| item.optional = false), Ok(json!({"n": 2})));
 }
 
 #[test]
-fn member_that_is_read_under_an_alias_is_not_kept_beside_its_new_name() {
+fn member_that_is_read_under_an_alias_is_changed_under_that_name() {
     #[derive(Deserialize, Serialize)]
     struct Spec {
         #[serde(alias = "old", skip_serializing_if = "Option::is_none")]
         new: Option<u32>,
     }
     let stored = json!({"old": 1, "other": 1});
-    assert_eq!(update(&stored, |spec: &mut Spec| spec.new = Some(2)), Ok(json!({"new": 2, "other": 1})));
+    assert_eq!(update(&stored, |spec: &mut Spec| spec.new = Some(2)), Ok(json!({"old": 2, "other": 1})));
     assert_eq!(update(&stored, |spec: &mut Spec| spec.new = None), Ok(json!({"other": 1})));
 }
 
@@ -140,7 +150,8 @@ fn body_without_a_version_is_refused_only_if_its_type_lacks_a_field() {
     for metadata in [json!({}), json!({"resourceVersion": "0"})] {
         let body = json!({"metadata": metadata, "spec": {"n": 2}});
         let mut stored = stored.clone();
-        assert_eq!(complete::<Item>(&body, &stored), Ok(body.clone()));
+        let sent = complete::<Item>(&body, &stored).unwrap();
+        assert_eq!((&sent["spec"]["n"], version_of(&sent)), (&json!(2), Some("7")));
         stored["spec"]["x"] = 1.into();
         assert_eq!(complete::<Item>(&body, &stored), Err(Erasure::WithoutVersion("spec.x".into())));
     }
@@ -163,11 +174,11 @@ fn body_without_a_version_needs_no_member_that_the_server_sets() {
         "creationTimestamp": "2026-01-01T00:00:00Z",
     });
     let mut stored = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata});
-    assert_eq!(complete_update(&body, &stored, "", &round_trip), Ok(None));
+    assert_eq!(complete_with(&body, &stored, "", &round_trip), Ok(stored.clone()));
 
     stored["metadata"]["labels"] = json!({"app": "web"});
-    let refusal = Erasure::WithoutVersion("metadata.labels".into());
-    assert_eq!(complete_update(&body, &stored, "", &round_trip), Err(refusal));
+    let refusal = Erasure::WithoutVersion("metadata.labels.app".into());
+    assert_eq!(complete_with(&body, &stored, "", &round_trip), Err(refusal));
 }
 
 #[test]
@@ -194,4 +205,131 @@ fn field_that_the_type_writes_but_does_not_read_is_kept() {
     assert_eq!(update(&json!([stored]), |items: &mut Vec<Spec>| items[0].n = 2), refused("spec[0].unread"));
     let body = json!({"metadata": {}, "spec": {"n": 2, "unread": null}});
     assert_eq!(complete::<Spec>(&body, &object(stored)), Err(Erasure::WithoutVersion("spec.unread".into())));
+}
+
+#[test]
+fn scale_without_a_version_needs_no_status() {
+    let round_trip = |json: &Value| Ok(json!(serde_json::from_str::<Own<Item>>(&json.to_string())?));
+    let mut stored = object(json!({"n": 1}));
+    stored["status"] = json!({"n": 1});
+    let sent = complete_with(&json!({"metadata": {}, "spec": {"n": 2}}), &stored, "scale", &round_trip).unwrap();
+    assert_eq!(sent["spec"], json!({"n": 2}));
+}
+
+#[test]
+fn update_of_the_status_sends_the_stored_spec() {
+    let round_trip = |json: &Value| Ok(json!(serde_json::from_str::<Own<Item>>(&json.to_string())?));
+    let stored = object(json!({"n": 1, "x": 1}));
+    assert_eq!(complete_with(&object(json!({"n": 2})), &stored, "status", &round_trip), Ok(stored));
+}
+
+#[test]
+fn items_are_paired_by_their_merge_key_unless_two_share_it() {
+    #[derive(Deserialize, Serialize)]
+    struct Named {
+        name: String,
+        n: u32,
+    }
+    let edit = |stored: Value| {
+        update(&stored, |items: &mut Vec<Named>| {
+            items.reverse();
+            items[0].n = 9;
+        })
+    };
+    let sent = edit(json!([{"name": "a", "n": 1, "x": 1}, {"name": "b", "n": 2, "x": 2}]));
+    assert_eq!(sent, Ok(json!([{"name": "b", "n": 9, "x": 2}, {"name": "a", "n": 1, "x": 1}])));
+    assert_eq!(edit(json!([{"name": "a", "n": 1, "x": 1}, {"name": "a", "n": 2}])), refused("spec[0].x"));
+}
+
+#[test]
+fn hash_set_keeps_its_stored_order_and_causes_no_default_to_be_written() {
+    #[derive(Deserialize, Serialize)]
+    struct Spec {
+        tags: std::collections::HashSet<u32>,
+        #[serde(default)]
+        replicas: u32,
+    }
+    for _ in 0..20 {
+        let sent = update(&json!({"tags": [5, 3, 8, 1, 9, 2]}), |spec: &mut Spec| _ = spec.tags.remove(&8));
+        assert_eq!(sent, Ok(json!({"tags": [5, 3, 1, 9, 2]})));
+    }
+}
+
+#[test]
+fn tuple_and_struct_that_is_skipped_when_empty_keep_their_unknown_members() {
+    #[derive(Deserialize, Serialize)]
+    struct Spec {
+        pair: (Item, Vec<Item>),
+        #[serde(default, skip_serializing_if = "Limits::is_empty")]
+        limits: Limits,
+    }
+    #[derive(Default, Deserialize, Serialize)]
+    struct Limits {
+        cpu: Option<u32>,
+    }
+    impl Limits {
+        fn is_empty(&self) -> bool {
+            self.cpu.is_none()
+        }
+    }
+    let stored = json!({"pair": [{"n": 1, "x": 1}, [{"n": 2, "optional": false}]], "limits": {"cpu": 1, "gpu": 2}});
+    let sent = update(&stored, |spec: &mut Spec| {
+        spec.pair.1[0].n = 3;
+        spec.limits.cpu = None;
+    });
+    assert_eq!(sent, Ok(json!({"pair": [{"n": 1, "x": 1}, [{"n": 3, "optional": false}]], "limits": {"gpu": 2}})));
+    assert_eq!(update(&stored, |spec: &mut Spec| spec.pair.0.n = 3), refused("spec.pair[0].x"));
+}
+
+#[test]
+fn bytes_that_are_decoded_grow_in_proportion_to_the_edited_items() {
+    #[derive(Deserialize, Serialize)]
+    struct Weighted {
+        #[serde(flatten)]
+        item: Item,
+        #[serde(default = "String::new")]
+        host: String,
+        #[serde(default = "one")]
+        weight: u32,
+    }
+    fn one() -> u32 {
+        1
+    }
+    let decoded_bytes = |items: u32| {
+        let bytes = Cell::new(0);
+        let round_trip = |json: &Value| {
+            bytes.set(bytes.get() + json.to_string().len());
+            Ok(json!(serde_json::from_str::<Own<Vec<Weighted>>>(&json.to_string())?))
+        };
+        let stored = object((1_000..1_000 + items).map(|n| json!({"n": n, "optional": false})).collect());
+        let body = object((5_000..5_000 + items).map(|n| json!({"n": n, "host": "", "weight": 1})).collect());
+        let sent = complete_with(&body, &stored, "", &round_trip).unwrap();
+        assert_eq!(sent["spec"][0], json!({"n": 5_000, "optional": false}));
+        bytes.get()
+    };
+    assert!(decoded_bytes(400) <= 4 * decoded_bytes(100));
+}
+
+#[test]
+fn cached_copy_blocks_only_what_the_server_would_write() {
+    let round_trip = |json: &Value| Ok(json.clone());
+    let managers = json!([{"manager": "kubelet", "subresource": "status"}]);
+    let mut stored = json!({"metadata": {"resourceVersion": "7"}, "spec": {"env": ["a", "b"]}, "status": {"n": 1}});
+    let refusal = |stored: &Value, subresource, pointer: &str, name| {
+        let mut value = stored.clone();
+        remove_at(&mut value, pointer, name);
+        let resource = &Resource::namespaced("example.com", "v1", "widgets", "Widget");
+        let cached = &[CachedCopy { value: value.clone(), was_fetched: true }];
+        let update =
+            Update { resource, subresource, body: &value, body_kind: BodyKind::Own, round_trip: &round_trip, cached };
+        update.complete(stored.clone()).err()
+    };
+    let erases = |path: &str| Some(Erasure::FromCache(path.into()));
+    assert_eq!(refusal(&stored, "", "", "status"), erases("status.n"), "the status may be no subresource");
+    stored["metadata"]["managedFields"] = managers;
+    assert_eq!(refusal(&stored, "", "", "status"), None);
+    assert_eq!(refusal(&stored, "", "/metadata", "managedFields"), None);
+    assert_eq!(refusal(&stored, "", "/spec", "env"), erases("spec.env[]"));
+    assert_eq!(refusal(&stored, "status", "/spec", "env"), None);
+    assert_eq!(refusal(&stored, "status", "", "status"), erases("status.n"));
 }

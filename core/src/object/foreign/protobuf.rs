@@ -66,6 +66,10 @@ impl<K: DeserializeOwned + Send + Sync + 'static> Object for ForeignProtobuf<K> 
         }
     }
 
+    fn deserialize_contents<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<(), D::Error> {
+        K::deserialize(deserializer).map(drop)
+    }
+
     fn api_version_and_kind(&self) -> (String, String) {
         self.0.api_version_and_kind()
     }

@@ -52,6 +52,7 @@ mod repair;
 mod restore;
 mod retention;
 mod rival;
+mod secret;
 mod selector;
 mod shared;
 mod step;
@@ -94,6 +95,7 @@ pub(crate) use retention::{
     Retention, is_workload, may_name, mentioned_secrets, mentions, names_configuration, required_secrets, requires,
 };
 pub(crate) use rival::Rival;
+pub use secret::secret_json;
 pub(crate) use selector::pod_selector;
 pub(crate) use shared::{SharedFields, SharedStep};
 pub use shared::{is_shared, shared_managers};

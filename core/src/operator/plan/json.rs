@@ -25,6 +25,8 @@ impl Plan {
     /// - `entries[].parent`: `group`, `kind`, `namespace` and `name`; null for what belongs to no parent.
     /// - `entries[].held`: true if the annotation `informer-rollout=hold` keeps the parent at its old revision.
     /// - `entries[].paused`: true if the parent's reconciler is paused.
+    /// - `entries[].cleanupDeferred`: true if `Controller::only` rejects the parent, and its outside resources stay until
+    ///   it is deleted.
     /// - `entries[].changes[].object`: the changed object, in the form of `parent`.
     /// - `entries[].changes[].action`: `create`, `change`, `recreate` or `delete`.
     /// - `entries[].changes[].fields`: the fields that change.
@@ -66,6 +68,7 @@ fn entry_json(parent: Option<&ObjectName>, entry: &ParentChanges) -> Value {
         "parent": parent.map(name_json),
         "held": entry.is_held,
         "paused": entry.is_paused,
+        "cleanupDeferred": entry.is_cleanup_deferred,
         "changes": Value::from_iter(changes),
         "statuses": Value::from_iter(statuses),
         "incomplete": entry.incomplete,

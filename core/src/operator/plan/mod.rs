@@ -138,6 +138,8 @@ struct ParentChanges {
     is_held: bool,
     /// The reconciler has paused the parent.
     is_paused: bool,
+    /// The parent is no longer selected, and its cleanup waits for its deletion.
+    is_cleanup_deferred: bool,
 }
 
 /// The planned change to one object.

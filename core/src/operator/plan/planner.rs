@@ -129,6 +129,11 @@ impl Planner {
         self.entry(Some(parent)).is_paused = true;
     }
 
+    /// Records that `parent` is no longer selected, and keeps its outside resources.
+    pub fn cleanup_deferred(&mut self, parent: &ObjectName) {
+        self.entry(Some(parent)).is_cleanup_deferred = true;
+    }
+
     /// Adds the end of a reconcile by `controller`. `failure` says how it has failed, as in `panicked: no image`.
     pub fn reconciled(&mut self, parent: &ObjectName, controller: &str, failure: Option<&str>) {
         self.reconciled.insert(parent.clone());

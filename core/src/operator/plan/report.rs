@@ -63,6 +63,8 @@ fn write_heading(f: &mut fmt::Formatter<'_>, group: &Group<'_>) -> fmt::Result {
     let note = match others {
         [] if entry.is_paused => " (paused: it may change when it is resumed)",
         [] if entry.is_held => " (held: its rollout waits until it is released)",
+        [] if entry.is_cleanup_deferred => " (not selected: its outside resources stay until it is deleted)",
+        _ if entry.is_cleanup_deferred => " (not selected: their outside resources stay until they are deleted)",
         _ if entry.is_paused => " (paused: they may change when they are resumed)",
         _ if entry.is_held => " (held: their rollouts wait until they are released)",
         _ => "",

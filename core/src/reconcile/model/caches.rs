@@ -87,6 +87,7 @@ impl Informers {
         let mut policy = Policy {
             ready_type: Some("Ready".into()),
             owns_condition: true,
+            has_own_kind: setup.has_own_kind,
             finalizer: setup.has_finalizer.then(|| FINALIZER.into()),
             skips_timer_reconciles: setup.skips_timer_reconciles,
             prunable: vec![Kind::Engine.resource()],

@@ -12,7 +12,9 @@ use crate::controller::{End, Verdict};
 use crate::object::{DynamicObject, Obj};
 use crate::operator::children::{Child, Parent, is_shared};
 use crate::operator::readiness::Clocks;
-use crate::reconcile::{ApplyChild, Begin, Cached, Conclude, Failure, FollowUp, Function, Machine, StepContext};
+use crate::reconcile::{
+    ApplyChild, Begin, Cached, Caches, Conclude, Failure, FollowUp, Function, Machine, StepContext,
+};
 use crate::reconcile::{ParentMemory, Procedure, Reconcile, Request, Response, ShareFields, Step, Sweep, Traffic};
 use alloc::collections::BTreeSet;
 use alloc::rc::Rc;
@@ -97,7 +99,12 @@ impl<'a> Session<'a> {
                 let session = newer.as_ref().unwrap_or(self);
                 match begun.function {
                     Function::Reconciler => reconciler.reconcile(session).await,
-                    Function::Cleanup => reconciler.cleanup(session).await,
+                    Function::Cleanup => {
+                        let is_spared =
+                            self.run.informers.rules().policy.has_own_kind && !session.parent.is_terminating;
+                        assert!(!is_spared, "safety: a cleanup runs for the living {}", session.parent.key);
+                        reconciler.cleanup(session).await
+                    }
                 }
             }
             Ok(None) => Ok(End::complete()),

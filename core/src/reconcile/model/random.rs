@@ -177,6 +177,20 @@ fn children_and_finalizers_go_only_with_proof() {
 }
 
 #[test]
+fn only_a_deletion_runs_the_cleanup_of_an_own_kind() {
+    run_histories(8, |seed| {
+        let setup = Setup { parents: 2, has_own_kind: true, has_rollout: false, ..Setup::default() };
+        let mut world = World::new(seed, with_deletions(with_features(setup, seed), seed));
+        for _ in 0..3 {
+            let index = world.pick(&[0, 1]);
+            world.happen(Incident::ToggleMembership, index);
+            world.suffer(6);
+        }
+        world.assert_blocked_cleanups_end_at_their_deadline();
+    });
+}
+
+#[test]
 fn history_that_loses_a_stateful_set_as_the_wait_begins_has_no_false_ready() {
     deletions(122);
 }

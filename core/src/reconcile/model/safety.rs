@@ -78,6 +78,8 @@ impl World {
         let Change { id, old, new, .. } = change;
         let name = id.key.name();
         if id.kind == Kind::Parent {
+            let is_spared = self.setup.has_own_kind && !is_deleted(old);
+            assert!(!(is_spared && loses_finalizer(change)), "safety: {name} is alive, and has lost its finalizer");
             if loses_finalizer(change) && witness.completed.is_none() {
                 self.check_abandoned_cleanup(run, &witness);
             }

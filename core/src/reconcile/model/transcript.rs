@@ -125,6 +125,7 @@ pub(super) fn notice(notice: &Notice) -> String {
         Notice::PlanIncomplete(reason) => format!("PLAN incomplete {}", json!(reason)),
         Notice::PlanPaused => "PLAN paused".into(),
         Notice::PlanHeld => "PLAN held".into(),
+        Notice::PlanCleanupDeferred => "PLAN cleanup deferred".into(),
     }
 }
 

@@ -39,6 +39,8 @@ pub(super) struct Setup {
     pub(super) habit: Habit,
     pub(super) is_cluster_scoped: bool,
     pub(super) has_finalizer: bool,
+    /// The parents' kind is the operator's own.
+    pub(super) has_own_kind: bool,
     pub(super) has_rollout: bool,
     pub(super) max_parents: Option<usize>,
     pub(super) lists_pods: bool,
@@ -76,6 +78,7 @@ impl Default for Setup {
             habit: Habit::ReturnsError,
             is_cluster_scoped: false,
             has_finalizer: false,
+            has_own_kind: false,
             has_rollout: true,
             max_parents: None,
             lists_pods: true,

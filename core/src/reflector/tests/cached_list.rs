@@ -5,8 +5,9 @@ use crate::__private::informer::cluster_wide_with_fallback;
 use crate::informer::{InformerConfig, Input, Output};
 use crate::object::DynamicObject;
 use crate::reflector::{ListStrategy, Phase};
+use crate::rng::Rng;
 use crate::time::Time;
-use std::string::String;
+use std::string::{String, ToString};
 
 const CONSISTENT: &str = "/api/v1/pods?limit=500";
 const CACHED: &str = "/api/v1/pods?limit=500&resourceVersion=0";
@@ -166,7 +167,7 @@ fn retry_after_an_expired_token_must_still_be_as_new_as_the_first_page() {
 }
 
 #[test]
-fn cached_list_that_fails_is_not_tried_again() {
+fn cached_list_that_meets_a_limit_is_not_tried_again() {
     for limit in LIMITS {
         let mut world = awaiting_cached_list();
         limit(&mut world);
@@ -178,16 +179,65 @@ fn cached_list_that_fails_is_not_tried_again() {
     }
 }
 
+/// The ways in which an unavailable or overloaded server fails a request.
+const OUTAGES: [fn(&mut World); 4] =
+    [World::refused, World::broken, |world| world.send_response(503, ""), |world| world.send_response_later(429, "1")];
+
+#[test]
+fn no_number_of_refusals_keeps_the_informer_from_syncing_or_makes_later_relists_use_pages() {
+    for seed in 0..40 {
+        let mut rng = Rng::new(seed);
+        let mut refusals = seed % 10;
+        let mut world = started();
+        let mut request = String::from(CONSISTENT);
+        let mut requests_of_this_list = 1;
+        let mut version = 10;
+        while request != std::format!("/api/v1/pods?resourceVersion={version}") {
+            assert!(requests_of_this_list <= 8, "seed {seed}: {request}");
+            requests_of_this_list += 1;
+            if request == CONSISTENT {
+                world.send_response(200, &page(&version.to_string(), "token", &[("b", "3")]));
+            } else if request == CACHED && refusals > 0 {
+                refusals -= 1;
+                OUTAGES[rng.below(4) as usize](&mut world);
+            } else {
+                assert!(request == CACHED || request.ends_with("continue=token"), "seed {seed}: {request}");
+                world.send_response(200, &list(&version.to_string(), &[("a", "4")]));
+                assert_eq!(world.watch_version(), version.to_string());
+                world.head(200);
+                world.body(&(event("MODIFIED", "a", &(version + 1).to_string()) + &error_event(410, "Expired")));
+                version += 1;
+                requests_of_this_list = 1;
+            }
+            request = next_request(&mut world);
+        }
+        assert_eq!(refusals, 0, "seed {seed}");
+    }
+}
+
+#[test]
+fn list_that_keeps_starting_over_makes_headway_only_beyond_its_record() {
+    let mut world = World::with(listing_first(ListStrategy::Paged), 7);
+    world.input(Input::Start);
+    for pages in [3, 2, 2, 2, 4] {
+        next_request(&mut world);
+        for number in 0..pages {
+            let name = std::format!("n{number}");
+            world.pass(1_000);
+            world.send_response(200, &page("5", &name, &[(&name, "1")]));
+            world.request();
+        }
+        world.send_response(500, "");
+    }
+    let reports = world.log.iter().filter(|line| line.starts_with("Progress"));
+    let headway: String = reports.map(|line| if line.contains("is_headway: true") { '+' } else { '-' }).collect();
+    assert_eq!(headway, ["+++", "++", "++", "--", "---+"].concat());
+}
+
 #[test]
 fn relist_uses_pages_after_a_limit_but_not_after_an_outage() {
-    let outages: [fn(&mut World); 4] = [
-        World::refused,
-        World::broken,
-        |world| world.send_response(503, ""),
-        |world| world.send_response_later(429, "1"),
-    ];
     let limits = LIMITS.map(|limit| (limit, PAGED_RELIST));
-    for (fail, retry) in limits.into_iter().chain(outages.map(|outage| (outage, WHOLE_RELIST))) {
+    for (fail, retry) in limits.into_iter().chain(OUTAGES.map(|outage| (outage, WHOLE_RELIST))) {
         let mut world = awaiting_cached_list();
         relist_after_sync(&mut world);
         fail(&mut world);

@@ -229,7 +229,7 @@ fn progress_is_reported_at_most_once_a_second() {
         world.send_response(200, &page("5", name, &[(name, "1")]).replace(r#""continue""#, &count));
     }
     let reports: Vec<_> = world.log.iter().filter(|line| line.starts_with("Progress")).collect();
-    assert_eq!(reports, ["Progress(ListProgress { objects: 2, bytes: 152, total: Some(4) })"]);
+    assert_eq!(reports, ["Progress(ListProgress { objects: 2, bytes: 152, total: Some(4), is_headway: true })"]);
 }
 
 #[test]

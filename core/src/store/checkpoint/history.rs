@@ -53,13 +53,20 @@ fn push_versions<T>(versions: &[&Obj<T>], history: &mut Vec<Notification<T>>) {
     }
 }
 
-/// Returns the `earlier` objects to save, in order and without duplicates. It omits those that `cached` has in the same or
-/// an older version.
-pub(super) fn missing_from<T>(earlier: EarlierObjects<Obj<T>>, cached: &[Obj<T>]) -> Vec<Obj<T>> {
-    let earlier = keep_versions_together(earlier);
-    let mut objects = retain_against(earlier.finished_by_another, cached, is_same_object);
-    objects.extend(earlier.needed);
-    retain_against(objects, cached, |object, cached| !is_same_object(object, cached) || is_replaced_by(object, cached))
+/// Returns the `earlier` objects to save, in order and without duplicates. Under a key that `cached` has, those are only
+/// the older versions of the cached object.
+pub(super) fn missing_from<T>(mut earlier: Vec<Obj<T>>, cached: &[Obj<T>]) -> Vec<Obj<T>> {
+    if earlier.is_empty() {
+        return earlier;
+    }
+    sort(&mut earlier);
+    let mut is_kept = alloc::vec![true; earlier.len()];
+    for cached in cached {
+        for index in of_same_key(&earlier, cached) {
+            is_kept[index] = is_replaced_by(&earlier[index], cached);
+        }
+    }
+    earlier.into_iter().zip(is_kept).filter_map(|(object, is_kept)| is_kept.then_some(object)).collect()
 }
 
 /// Marks every version of a needed object as needed. Its deletion is replayed anyway, and a filter may pass just one version.
@@ -78,21 +85,6 @@ fn keep_versions_together<T>(earlier: EarlierObjects<Obj<T>>) -> EarlierObjects<
 fn of_same_key<T>(sorted: &[Obj<T>], object: &Obj<T>) -> Range<usize> {
     let first = sorted.partition_point(|other| other.key().as_str() < object.key().as_str());
     first..first + sorted[first..].iter().take_while(|other| other.key() == object.key()).count()
-}
-
-/// Sorts `earlier`, and keeps each object whose key is not cached, or that passes `keep` with the cached object.
-fn retain_against<T>(mut earlier: Vec<Obj<T>>, cached: &[Obj<T>], keep: fn(&Obj<T>, &Obj<T>) -> bool) -> Vec<Obj<T>> {
-    if earlier.is_empty() {
-        return earlier;
-    }
-    sort(&mut earlier);
-    let mut is_kept = alloc::vec![true; earlier.len()];
-    for cached in cached {
-        for index in of_same_key(&earlier, cached) {
-            is_kept[index] = keep(&earlier[index], cached);
-        }
-    }
-    earlier.into_iter().zip(is_kept).filter_map(|(object, is_kept)| is_kept.then_some(object)).collect()
 }
 
 /// Sorts by key and then by age, and removes duplicates.
@@ -166,12 +158,6 @@ mod tests {
         let cached = [object("a", "a1", 5), object("b", "b2", 7)];
         let earlier = [("c", "c1", 1), ("a", "a1", 4), ("a", "a1", 5), ("a", "a1", 6), ("b", "b1", 2), ("c", "c1", 1)];
         let earlier = earlier.map(|(name, uid, version)| object(name, uid, version)).to_vec();
-        let needed = EarlierObjects { needed: earlier.clone(), finished_by_another: Vec::new() };
-        assert_eq!(format!("{:?}", missing_from(needed, &cached)), "[ns/a@4, ns/b@2, ns/c@1]");
-        let finished = EarlierObjects { needed: Vec::new(), finished_by_another: earlier };
-        assert_eq!(format!("{:?}", missing_from(finished, &cached)), "[ns/a@4, ns/c@1]");
-        let [older, newer] = [2, 3].map(|version| Vec::from([object("b", "b1", version)]));
-        let partly = EarlierObjects { needed: newer, finished_by_another: older };
-        assert_eq!(format!("{:?}", missing_from(partly, &cached)), "[ns/b@2, ns/b@3]");
+        assert_eq!(format!("{:?}", missing_from(earlier, &cached)), "[ns/a@4, ns/c@1]");
     }
 }

@@ -242,7 +242,7 @@ impl<T> Saved<T> {
     }
 
     /// Puts those of the `earlier` objects in front that the cached ones have replaced or lack.
-    pub(crate) fn with_earlier(mut self, earlier: unfinished::EarlierObjects<Obj<T>>) -> Self {
+    pub(crate) fn with_earlier(mut self, earlier: Vec<Obj<T>>) -> Self {
         let mut objects = history::missing_from(earlier, &self.objects);
         self.earlier += objects.len();
         objects.append(&mut self.objects);
@@ -519,8 +519,7 @@ mod tests {
     #[test]
     fn earlier_objects_come_first_and_round_trip() {
         let deleted = Obj::new(Key::new("web", "b"), Uid::new("deleted"), Version::new("3"), 3);
-        let saved = saved()
-            .with_earlier(unfinished::EarlierObjects { needed: Vec::from([deleted]), finished_by_another: Vec::new() });
+        let saved = saved().with_earlier(Vec::from([deleted]));
         let mut lines: Vec<String> = saved.lines(|value| Ok(value.to_string())).collect::<Result<_, _>>().unwrap();
         assert!(lines[0].ends_with(r#""objects":3,"earlier":1}"#), "{}", lines[0]);
 

@@ -1,5 +1,8 @@
 //! [`Unfinished`]: keeps each deleted object until the informer's consumers have finished with its deletion.
 //!
+//! **Within the limit, a save loses no deletion, unless a newer object has the name. No run receives a deletion after that
+//! newer object.**
+//!
 //! The next run reports only the deletions of objects that are in the saved state. The cache is ahead of its consumers,
 //! so a saved state must also have the objects that are kept here.
 //!
@@ -12,8 +15,8 @@
 //!
 //! For a consumer with a filter, an update can mean a deletion. So it keeps the object that an update replaces too.
 //!
-//! The next run cannot tell its consumers apart, so all of them receive a kept deletion. One that has finished with it may
-//! have gone on to a new object of that name, whose data a repeated cleanup would delete. [`EarlierObjects`] marks those objects.
+//! Every consumer of the next run receives a kept deletion. One of them may have gone on to a new object of that name, whose
+//! data a repeated cleanup would delete. A consumer's progress is known only roughly, so a save always leaves such a deletion out.
 
 use crate::object::{Key, KeyRef};
 use alloc::collections::VecDeque;
@@ -48,7 +51,7 @@ pub enum ChangeKind {
 /// them outside its lock.
 pub struct Unfinished<O> {
     running: Vec<Consumer<O>>,
-    panicked: VecDeque<O>,
+    panicked: VecDeque<Entry<O>>,
     ended: Absent<O>,
     /// What the consumers that are not added yet will start with.
     not_added: Absent<O>,
@@ -59,26 +62,12 @@ pub struct Unfinished<O> {
     released: Vec<O>,
 }
 
-/// The objects that a saved state or a new consumer needs beside the cached ones. Some can occur twice.
+/// The objects that a new consumer needs beside the cached ones. Some can occur twice.
 pub struct EarlierObjects<O> {
     /// These are always passed on.
     pub needed: Vec<O>,
     /// Another consumer has finished with their change. They are left out if a new object has their name.
     pub finished_by_another: Vec<O>,
-}
-
-impl<O: Clone> EarlierObjects<O> {
-    fn split<'a>(entries: impl Iterator<Item = &'a Entry<O>>, is_finished: impl Fn(&Entry<O>) -> bool) -> Self
-    where
-        O: 'a,
-    {
-        let mut objects = EarlierObjects { needed: Vec::new(), finished_by_another: Vec::new() };
-        for entry in entries {
-            let list = if is_finished(entry) { &mut objects.finished_by_another } else { &mut objects.needed };
-            list.push(entry.object.clone());
-        }
-        objects
-    }
 }
 
 #[derive(Clone)]
@@ -87,16 +76,45 @@ struct Entry<O> {
     position: u64,
     key: Key,
     object: O,
-    /// Another consumer is past that commit, and has no unfinished change of the key.
+    kind: ChangeKind,
+    /// Another consumer had finished with that commit before this one was added. It may be the same consumer, added again.
     is_finished_by_another: bool,
-    /// That was so before the consumer that has this entry was added. It may be the same consumer, added again.
-    was_finished_before_add: bool,
 }
 
 impl<O> Entry<O> {
-    fn new(position: u64, key: Key, object: O) -> Self {
-        Entry { position, key, object, is_finished_by_another: false, was_finished_before_add: false }
+    fn new(position: u64, kind: ChangeKind, key: Key, object: O) -> Self {
+        Entry { position, key, object, kind, is_finished_by_another: false }
     }
+}
+
+/// Which of a list's entries the limit removes first.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Expendable {
+    Oldest,
+    Newest,
+}
+
+/// Removes and returns the entries beyond `limit`. Replaced versions go before deletions.
+fn take_excess<O>(entries: &mut VecDeque<Entry<O>>, limit: usize, first: Expendable) -> Vec<Entry<O>> {
+    let excess = entries.len().saturating_sub(limit);
+    if excess == 0 {
+        return Vec::new();
+    }
+    let mut order = Vec::from_iter(0..entries.len());
+    if first == Expendable::Newest {
+        order.reverse();
+    }
+    order.sort_by_key(|index| entries[*index].kind == ChangeKind::Deleted);
+    let mut is_removed = alloc::vec![false; entries.len()];
+    for index in &order[..excess] {
+        is_removed[*index] = true;
+    }
+
+    let mut removed = Vec::new();
+    for (entry, is_removed) in core::mem::take(entries).into_iter().zip(is_removed) {
+        if is_removed { removed.push(entry) } else { entries.push_back(entry) }
+    }
+    removed
 }
 
 struct Consumer<O> {
@@ -184,7 +202,10 @@ impl<O: Clone> Unfinished<O> {
 
     /// Starts from a saved state that has these `earlier` objects. Call it before any other method.
     pub fn preload(&mut self, earlier: impl Iterator<Item = (Key, O)>) {
-        self.not_added.entries.extend(earlier.map(|(key, object)| Entry::new(PRELOADED, key, object)));
+        // The file does not say which of them were only replaced.
+        self.not_added
+            .entries
+            .extend(earlier.map(|(key, object)| Entry::new(PRELOADED, ChangeKind::Deleted, key, object)));
         self.not_added.restart(Interest::DeletionsAndUpdates);
     }
 
@@ -204,7 +225,7 @@ impl<O: Clone> Unfinished<O> {
     /// Records one change of the current commit. `previous` returns the object that it has deleted or replaced.
     pub fn record(&mut self, kind: ChangeKind, key: KeyRef<'_>, previous: &dyn Fn() -> O) {
         let position = self.position;
-        let entry = || Entry::new(position, key.to_key(), previous());
+        let entry = || Entry::new(position, kind, key.to_key(), previous());
         for consumer in &mut self.running {
             if Interest::of_consumer(consumer.is_filtered).includes(kind) {
                 consumer.entries.push_back(entry());
@@ -218,9 +239,9 @@ impl<O: Clone> Unfinished<O> {
     }
 
     /// Records that a consumer has panicked on a change. `previous` is as for [`record`](Self::record).
-    pub fn record_panic(&mut self, is_filtered: bool, kind: ChangeKind, previous: &dyn Fn() -> O) {
+    pub fn record_panic(&mut self, is_filtered: bool, kind: ChangeKind, key: KeyRef<'_>, previous: &dyn Fn() -> O) {
         if Interest::of_consumer(is_filtered).includes(kind) {
-            self.panicked.push_back(previous());
+            self.panicked.push_back(Entry::new(self.position, kind, key.to_key(), previous()));
         }
     }
 }
@@ -229,16 +250,19 @@ impl<O: Clone> Unfinished<O> {
 impl<O: Clone> Unfinished<O> {
     /// Adds a consumer, which has not finished with the changes since the saved state.
     pub fn add(&mut self, id: ConsumerId, is_filtered: bool) {
-        let mut entries = self.not_added.entries.clone();
-        for entry in &mut entries {
-            entry.was_finished_before_add = entry.is_finished_by_another;
-        }
+        let entries = self.not_added.entries.clone();
         self.running.push(Consumer { id, is_filtered, entries, incomplete_until: None });
     }
 
     /// The objects that are kept for a consumer. It needs each change that was unfinished when it was added.
     pub fn objects_of(&self, id: ConsumerId) -> EarlierObjects<O> {
-        EarlierObjects::split(self.entries_of(id), |entry| entry.was_finished_before_add)
+        let mut objects = EarlierObjects { needed: Vec::new(), finished_by_another: Vec::new() };
+        for entry in self.entries_of(id) {
+            let list =
+                if entry.is_finished_by_another { &mut objects.finished_by_another } else { &mut objects.needed };
+            list.push(entry.object.clone());
+        }
+        objects
     }
 
     /// The keys of the objects that a consumer keeps from the commits up to `position`.
@@ -250,11 +274,12 @@ impl<O: Clone> Unfinished<O> {
         self.running.iter().filter(move |consumer| consumer.id == id).flat_map(|consumer| &consumer.entries)
     }
 
-    /// Records that a consumer has processed the commits up to `position`, except for the keys that are `queued`.
-    pub fn advance(&mut self, id: ConsumerId, position: u64, is_queued: &dyn Fn(&Key) -> bool) {
+    /// Records that a consumer has processed the commits up to `position`, except for what its own queue still has.
+    /// `first_queued` returns the position of the first commit whose change of a key may be there.
+    pub fn advance(&mut self, id: ConsumerId, position: u64, first_queued: &dyn Fn(&Key) -> Option<u64>) {
         let Some(consumer) = self.running.iter_mut().find(|consumer| consumer.id == id) else { return };
         for entry in core::mem::take(&mut consumer.entries) {
-            if entry.position <= position && !is_queued(&entry.key) {
+            if entry.position <= position && first_queued(&entry.key).is_none_or(|first| entry.position < first) {
                 self.released.push(entry.object);
             } else {
                 consumer.entries.push_back(entry);
@@ -263,22 +288,20 @@ impl<O: Clone> Unfinished<O> {
         consumer.incomplete_until.take_if(|until| *until <= position && consumer.entries.is_empty());
 
         // A consumer that is stuck has seen the oldest objects, and few of the newest.
-        while consumer.entries.len() > self.limit {
-            let Some(newest) = consumer.entries.pop_back() else { break };
-            consumer.incomplete_until = consumer.incomplete_until.max(Some(newest.position));
-            self.released.push(newest.object);
+        for entry in take_excess(&mut consumer.entries, self.limit, Expendable::Newest) {
+            consumer.incomplete_until = consumer.incomplete_until.max(Some(entry.position));
+            self.released.push(entry.object);
         }
         self.mark_finished(id, position);
     }
 
-    /// Marks the entries of all others that this consumer has finished with, having processed the commits up to `position`.
+    /// Marks what this consumer has finished with for those that are added later. It has processed the commits up to `position`.
     fn mark_finished(&mut self, id: ConsumerId, position: u64) {
         let mut unfinished = self.keys_until(id, position);
         unfinished.sort_unstable_by(|a, b| a.as_str().cmp(b.as_str()));
         let is_unfinished = |key: &Key| unfinished.binary_search_by(|other| other.as_str().cmp(key.as_str())).is_ok();
 
-        let others = self.running.iter_mut().filter(|other| other.id != id).flat_map(|other| &mut other.entries);
-        for entry in others.chain(&mut self.ended.entries).chain(&mut self.not_added.entries) {
+        for entry in &mut self.not_added.entries {
             if !entry.is_finished_by_another && entry.position <= position {
                 entry.is_finished_by_another = !is_unfinished(&entry.key);
             }
@@ -314,7 +337,7 @@ impl<O: Clone> Unfinished<O> {
 /// Saving, and releasing objects.
 impl<O: Clone> Unfinished<O> {
     /// Returns the objects that a saved state needs beside the cache as it was at `position`.
-    pub fn save(&mut self, position: u64) -> EarlierObjects<O> {
+    pub fn save(&mut self, position: u64) -> Vec<O> {
         let mut entries: Vec<_> = self.ended.entries.iter().collect();
         for consumer in &self.running {
             entries.extend(&consumer.entries);
@@ -330,9 +353,7 @@ impl<O: Clone> Unfinished<O> {
 
         // An object of a later commit is either in that cache, or newer than it.
         entries.retain(|entry| entry.position <= position);
-        let mut objects = EarlierObjects::split(entries.into_iter(), |entry| entry.is_finished_by_another);
-        objects.needed.extend(self.panicked.iter().cloned());
-        objects
+        entries.into_iter().chain(&self.panicked).map(|entry| entry.object.clone()).collect()
     }
 
     /// Applies the limit to the objects of consumers that have panicked or ended. Returns true if that releases any.
@@ -340,10 +361,10 @@ impl<O: Clone> Unfinished<O> {
     /// The oldest go first. A consumer that has just ended is the most likely one to return in the next run.
     pub fn enforce_limit(&mut self) -> bool {
         let released_before = self.released.len();
-        let excess = self.panicked.len().saturating_sub(self.limit);
-        self.released.extend(self.panicked.drain(..excess));
-        let excess = self.ended.entries.len().saturating_sub(self.limit);
-        self.released.extend(self.ended.entries.drain(..excess).map(|entry| entry.object));
+        for entries in [&mut self.panicked, &mut self.ended.entries] {
+            let excess = take_excess(entries, self.limit, Expendable::Oldest);
+            self.released.extend(excess.into_iter().map(|entry| entry.object));
+        }
         self.released.len() > released_before
     }
 
@@ -379,25 +400,33 @@ mod tests {
         let done = commit(&mut unfinished, Deleted, "b");
         let waiting = commit(&mut unfinished, Deleted, "c");
 
-        unfinished.advance(PLAIN, done, &|key| key.name() == "a");
-        assert_eq!(unfinished.save(NOW).needed, [queued, waiting]);
-        assert_eq!(unfinished.save(done).needed, [queued]);
+        unfinished.advance(PLAIN, done, &|key| (key.name() == "a").then_some(0));
+        assert_eq!(unfinished.save(NOW), [queued, waiting]);
+        assert_eq!(unfinished.save(done), [queued]);
         assert_eq!(unfinished.take_released(), [done]);
-        unfinished.advance(PLAIN, waiting, &|_| false);
-        assert!(unfinished.save(NOW).needed.is_empty());
+        unfinished.advance(PLAIN, waiting, &|_| None);
+        assert!(unfinished.save(NOW).is_empty());
     }
 
     #[test]
-    fn deletion_that_one_consumer_has_finished_is_marked_for_the_others() {
-        let mut unfinished = Unfinished::new(1);
-        unfinished.add(PLAIN, false);
-        unfinished.add(FILTERED, true);
-        let queued = commit(&mut unfinished, Deleted, "b");
-        let finished = commit(&mut unfinished, Deleted, "a");
-        unfinished.advance(PLAIN, finished, &|key| key.name() == "b");
-        let saved = unfinished.save(NOW);
-        assert_eq!(saved.finished_by_another, [finished]);
-        assert_eq!(saved.needed, [queued, queued]);
+    fn limit_drops_replaced_versions_before_deletions() {
+        for has_ended in [false, true] {
+            let mut unfinished = Unfinished::new(1);
+            unfinished.add(FILTERED, true);
+            let first = commit(&mut unfinished, Deleted, "first");
+            for _ in 0..MIN_LIMIT {
+                commit(&mut unfinished, Replaced, "busy");
+            }
+            let last = commit(&mut unfinished, Deleted, "last");
+            if has_ended {
+                unfinished.end(FILTERED);
+                assert!(unfinished.enforce_limit());
+            } else {
+                unfinished.advance(FILTERED, 0, &|_| None);
+            }
+            let saved = unfinished.save(NOW);
+            assert_eq!((saved.len(), saved[0], saved[MIN_LIMIT - 1]), (MIN_LIMIT, first, last));
+        }
     }
 
     #[test]
@@ -411,7 +440,7 @@ mod tests {
             commit(&mut unfinished, Added, name);
             commit(&mut unfinished, Deleted, name);
         }
-        assert_eq!(unfinished.save(NOW).needed, [seen]);
+        assert_eq!(unfinished.save(NOW), [seen]);
     }
 
     #[test]
@@ -422,27 +451,27 @@ mod tests {
         let seen = commit(&mut unfinished, Replaced, "a");
         commit(&mut unfinished, Replaced, "a");
         commit(&mut unfinished, Deleted, "a");
-        assert_eq!(unfinished.save(NOW).needed, [seen]);
+        assert_eq!(unfinished.save(NOW), [seen]);
     }
 
     #[test]
     fn later_consumer_starts_with_the_changes_since_the_saved_state_until_the_next_save() {
         let mut unfinished = Unfinished::new(1);
         unfinished.preload([(Key::new("ns", "earlier"), 0)].into_iter());
-        assert_eq!(unfinished.save(NOW).needed, [0], "nothing is listed yet");
+        assert_eq!(unfinished.save(NOW), [0], "nothing is listed yet");
         let listed = commit(&mut unfinished, Replaced, "a");
         unfinished.add(ConsumerId(3), false);
         let replaced = commit(&mut unfinished, Replaced, "b");
         let watched = commit(&mut unfinished, Deleted, "b");
-        unfinished.advance(ConsumerId(3), listed, &|_| false);
+        unfinished.advance(ConsumerId(3), listed, &|_| None);
         unfinished.add(PLAIN, false);
-        unfinished.advance(ConsumerId(3), watched, &|_| false);
+        unfinished.advance(ConsumerId(3), watched, &|_| None);
         let objects = unfinished.objects_of(PLAIN);
         assert_eq!(objects.finished_by_another, [0, listed]);
         assert_eq!(objects.needed, [replaced], "it was unfinished when the consumer was added");
 
-        unfinished.advance(PLAIN, watched, &|_| false);
-        assert!(unfinished.save(NOW).needed.is_empty());
+        unfinished.advance(PLAIN, watched, &|_| None);
+        assert!(unfinished.save(NOW).is_empty());
         unfinished.add(FILTERED, true);
         assert!(unfinished.objects_of(FILTERED).needed.is_empty());
     }
@@ -455,7 +484,7 @@ mod tests {
         let deleted = ["a", "b"].map(|name| commit(&mut unfinished, Deleted, name));
         unfinished.end(PLAIN);
         unfinished.end(FILTERED);
-        assert_eq!(unfinished.save(NOW).needed, deleted);
+        assert_eq!(unfinished.save(NOW), deleted);
     }
 
     #[test]
@@ -463,7 +492,7 @@ mod tests {
         let mut unfinished = Unfinished::new(1);
         unfinished.add(PLAIN, false);
         let positions: Vec<_> = (0..=MIN_LIMIT).map(|n| commit(&mut unfinished, Deleted, &format!("{n}"))).collect();
-        unfinished.advance(PLAIN, 0, &|_| false);
+        unfinished.advance(PLAIN, 0, &|_| None);
         assert!(unfinished.is_incomplete(PLAIN));
         assert_eq!(unfinished.take_released(), [positions[MIN_LIMIT]]);
 

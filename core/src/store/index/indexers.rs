@@ -43,6 +43,18 @@ impl<T> Indexers<T> {
         }
     }
 
+    /// Passes the values that the index `name` has for `object` to `found`.
+    pub(crate) fn visit_values(&self, name: &str, object: &Obj<T>, found: &mut dyn FnMut(&str)) {
+        for index in self.list.iter().filter(|index| index.name() == name) {
+            if index.is_by_namespace() {
+                found(object.key().namespace());
+            }
+            for value in index.values(object).iter() {
+                found(value.as_str());
+            }
+        }
+    }
+
     /// The quarantine reason for a panic in [`values`](Self::values). The length of `values` identifies the index.
     pub(crate) fn panicked(&self, values: &AllValues, panic: &str) -> String {
         let mut names = Vec::new();

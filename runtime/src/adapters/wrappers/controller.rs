@@ -575,6 +575,9 @@ macro_rules! controller_methods {
                 /// A new leader reconciles all existing objects again, and each deleted one whose reconcile has called `is_leader` or
                 /// tried to write. A standby keeps those keys until it leads, so do not ask for a key that has nothing to write.
                 ///
+                /// The manager is not ready until each key that the controller has at its start has had one attempt. After
+                /// `sync_timeout`, it logs the unfinished keys and is ready anyway.
+                ///
                 /// The start panics with [`reconcile`](Self::reconcile), and in a shard.
                 #[must_use]
                 #[doc(alias = "NeedLeaderElection")]

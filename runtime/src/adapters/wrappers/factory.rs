@@ -162,7 +162,7 @@ macro_rules! factory_methods {
                 /// The informer stops when the last such handle is dropped, unless it was also requested without one.
                 /// [`Informer::synced`] has an example. For leader election, see [`LeaderElection`](crate::LeaderElection).
                 ///
-                /// A read more than 10 s after that stop panics. Call `factory.start()`, and then `synced` on the
+                /// A read more than a minute after that stop panics. Call `factory.start()`, and then `synced` on the
                 /// informer, because the factory's `synced` would also wait for all other informers. If the kind's CRD
                 /// can be removed, make the spec `optional`. Otherwise the cache keeps its last objects, and the
                 /// informer reports 404 until the CRD is back.

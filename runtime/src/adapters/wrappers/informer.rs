@@ -339,7 +339,8 @@ macro_rules! informer_methods {
                 /// Keep the previous state after any of these.
                 ///
                 /// - [`Error::NotSaved`], with the handlers that are behind, after `timeout`.
-                /// - [`Error::InvalidSpec`] where [`saved`](InformerHandle::saved) returns `None`.
+                /// - [`Error::InvalidSpec`] where [`saved`](InformerHandle::saved) returns `None`, and without a
+                ///   [`schema`](crate::InformerSpec::schema), because the state could then lack a deletion.
                 /// - Those of [`synced`](Self::synced), and [`Error::Stopped`] after a stop.
                 #[doc(alias = "checkpoint")]
                 pub $($async)? fn save(&self, timeout: Duration) -> Result<Saved<T>, Error> {

@@ -47,11 +47,16 @@ macro_rules! __reconciler {
                 }
 
                 /// Reconciles only the parents for which `is_member` is true. The others get no finalizer, status or Event.
+                /// `is_member` must be quick, and depend only on the parent.
                 ///
-                /// When a parent stops being a member, its [cleanup](Reconciler::finalizer) runs, its children are pruned
-                /// unless they hold data, and the finalizer is removed. `is_member` must be quick, and depend only on the parent.
+                /// When a parent stops being a member, its children are pruned unless they hold data. What happens to its
+                /// [cleanup](Reconciler::finalizer) depends on the parent's kind:
                 ///
-                /// The cleanup does not wait for a rollout. The former member keeps its last status, but the condition
+                /// - On [your own kind](Reconciler::owns_status), only a deletion runs the cleanup. The parent keeps the
+                ///   finalizer until then, and gets the warning Event `CleanupDeferred`.
+                /// - On any other kind, the cleanup runs at once, and the finalizer is removed.
+                ///
+                /// None of this waits for a rollout. The former member keeps its last status, but the condition
                 /// `RolledOut` in that status no longer holds a slot. It also keeps the record of each claim or generated
                 /// Secret that the library has not deleted. If one is missing when the parent returns, it counts as lost.
                 ///
@@ -67,8 +72,9 @@ macro_rules! __reconciler {
                 ///
                 /// - An installation is named by its manager's Lease, or else its first group of shards, or else its client's
                 ///   namespace. A factory without a manager neither writes nor reads the record.
-                /// - A member is taken over from any other installation, so you can move an operator or rename its Lease. If a
-                ///   parent changes sides while both run, its first installation may skip the cleanup, or run it meanwhile.
+                /// - A member is taken over from any other installation, so you can move an operator or rename its Lease. The
+                ///   finalizer goes with it, if both use the same name. On a kind that is not yours, the first installation may
+                ///   run its cleanup before that.
                 /// - A parent that stops being a member during a move is not torn down. If it is deleted, the warning Event
                 ///   `OtherInstallation` gives the command that hands it over.
                 /// - A parent without a record is torn down by any installation that rejects it. That includes one whose
@@ -335,6 +341,7 @@ macro_rules! __reconciler {
                 }
 
                 /// States that the parents' custom kind is yours, so that the library writes its `Ready` and `observedGeneration`.
+                /// A parent that [`only`](Controller::only) rejects then gets its cleanup only when it is deleted.
                 ///
                 /// That is implied if the `Operator` whose `controller`, `controller_with` or `sharded` adds this controller has
                 /// [the CRD](crate::Operator::crd). The parents' type shows nothing, because it may come from another operator's crate.
@@ -342,7 +349,7 @@ macro_rules! __reconciler {
                 /// On another operator's kind, call [`without_status`](Self::without_status) or
                 /// [`condition_type`](Self::condition_type) instead. With none of these, the controller does not [start](Self::start).
                 pub fn owns_status(mut self) -> Self {
-                    self.policy.claim_status(&self.functions.resource);
+                    self.policy.claim_kind(&self.functions.resource);
                     self
                 }
 

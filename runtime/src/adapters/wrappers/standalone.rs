@@ -14,7 +14,7 @@ macro_rules! running_informer {
         /// An informer with one handler and its own cache, which runs without a [`Factory`] until it is dropped.
         ///
         /// It dereferences to [`Informer`], so it has listers and indexes. Use a factory to share informers or to set an
-        /// observer. Unless it was stopped first, a read of the cache more than 10 s after the drop panics.
+        /// observer. Unless it was stopped first, a read of the cache more than a minute after the drop panics.
         ///
         /// ```no_run
         #[doc = $crate::doc_use!("Client, DynamicObject, Error, InformerSpec, RunningInformer")]

@@ -50,7 +50,7 @@ pub mod __private {
     pub use crate::client::api::finalizer::{FinalizerEdit, Stored};
     pub use crate::client::api::pager::Pager;
     pub use crate::client::api::projection::remember as remember_projection;
-    pub use crate::client::api::update::BodyType;
+    pub use crate::client::api::update::{BodyType, GuardedUpdate};
     pub use informer_core::controller::ReconcileError;
     pub use informer_core::object::UpdateBody;
 }

@@ -4,6 +4,7 @@
 
 #[doc(hidden)]
 pub mod adapter;
+pub(crate) mod altered_caches;
 pub(crate) mod body;
 mod call;
 mod condition;

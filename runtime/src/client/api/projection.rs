@@ -38,7 +38,7 @@ impl ApiRequest {
         names.iter().find(|name| is_or_wraps(body, name)).map_or(Ok(()), |name| Err(self.erases_fields(name)))
     }
 
-    /// Refuses to send a body as written through the `Api` of a projection, because it may have been made from one.
+    /// Refuses to send a whole object through the `Api` of a projection, because it may have been made from one.
     pub(super) fn check_api_type(&self, projection: Option<Projection>) -> Result<(), Error> {
         match projection {
             // A Scale is a kind of its own.

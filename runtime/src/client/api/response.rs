@@ -1,5 +1,6 @@
 //! Turns the response to an [`ApiRequest`] into a value or an error.
 
+use super::altered_caches::note_fetched;
 use super::deletion::Deletion;
 use super::deletion::NotADeletion;
 use super::request::ApiRequest;
@@ -25,7 +26,9 @@ impl ApiRequest {
     ///
     /// [`Error::Api`] for any code but 2xx, and [`Error::Transport`] if the object does not fit the type.
     pub fn read_object<T: Object>(&self, code: u16, body: &[u8]) -> Result<T, Error> {
-        T::decode(self.read(code, body)?, &self.resource).map_err(|error| self.undecodable(body, error))
+        let body = self.read(code, body)?;
+        note_fetched(&self.resource, body);
+        T::decode(body, &self.resource).map_err(|error| self.undecodable(body, error))
     }
 
     /// Decodes the response to a [delete](Self::delete).

@@ -7,8 +7,8 @@ use super::operation::Operation;
 use super::options::{FieldValidation, PatchType};
 use super::request::ApiRequest;
 use super::scale::Scale;
-use super::update::BodyType;
 use crate::base::error::Error;
+use informer_core::__private::update::BodyKind;
 use informer_core::object::UpdateBody;
 use informer_core::wire::Verb;
 use informer_core::{KeyRef, Object, Resource};
@@ -71,7 +71,7 @@ impl Verbs {
         Ok(self.write(ApiRequest::object(Verb::Create, &self.resource, key, Some(subresource))?.with_json(body)?))
     }
 
-    /// The update as written. `BodyType` adds the fields that the type of `object` lacks.
+    /// The update as written. `GuardedUpdate` completes it.
     pub fn update<T: Object>(
         &self,
         key: KeyRef<'_>,
@@ -79,7 +79,7 @@ impl Verbs {
         object: &(impl UpdateBody + ?Sized),
     ) -> Built<T> {
         let request = ApiRequest::object(Verb::Update, &self.resource, key, subresource)?.with_object(object)?;
-        if BodyType::of(object).is_none() {
+        if body_kind(object) != BodyKind::Own {
             request.check_api_type(T::PROJECTION)?;
         }
         Ok(self.write(request.check_update::<T>(object)?))
@@ -153,4 +153,8 @@ impl Verbs {
             .with_query("fieldManager", &self.field_manager)
             .with_query("fieldValidation", self.field_validation.map_or("", FieldValidation::as_str))
     }
+}
+
+fn body_kind<B: UpdateBody + ?Sized>(_: &B) -> BodyKind {
+    BodyKind::of_type(std::any::type_name::<B::Owned>())
 }

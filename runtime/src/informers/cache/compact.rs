@@ -122,11 +122,14 @@ fn decode_as<T: Object>(bytes: &[u8], schema: Option<Schema>, resource: &Resourc
     }
 }
 
+fn as_dynamic(packed: &Packed) -> Option<DynamicObject> {
+    decode_as(&packed.bytes(), packed.schema(), packed.resource()).ok()
+}
+
 /// Compares two objects in any encoding. It ignores `kind` and `apiVersion`, which a list omits.
 fn have_same_fields(first: &Packed, second: &Packed) -> bool {
     let fields = |packed: &Packed| {
-        let object: DynamicObject = decode_as(&packed.bytes(), packed.schema(), packed.resource()).ok()?;
-        let mut fields: Map<String, Value> = object.parse().ok()?;
+        let mut fields: Map<String, Value> = as_dynamic(packed)?.parse().ok()?;
         fields.remove("kind");
         fields.remove("apiVersion");
         Some(fields)
@@ -162,6 +165,14 @@ impl<T: Object> Object for Compact<T> {
 
     fn decode_protobuf(bytes: &[u8], schema: Schema, resource: &Resource) -> Result<Self, DecodeError> {
         Compact::pack(bytes, Some(schema), resource)
+    }
+
+    fn kept_json(&self) -> Option<String> {
+        as_dynamic(&self.packed)?.kept_json()
+    }
+
+    fn deserialize_contents<'de, D: Deserializer<'de>>(deserializer: D) -> Result<(), D::Error> {
+        T::deserialize_contents(deserializer)
     }
 
     fn is_same(&self, other: &Self) -> bool {

@@ -7,7 +7,7 @@ use crate::base::observe::trace::note_lookup;
 use crate::base::sync::Arc;
 use crate::informers::cache::page_views::ListScope;
 use crate::informers::cache::pages::{Page, Pages};
-use crate::informers::cache::store::SharedStore;
+use crate::informers::cache::store::{SharedStore, out_of_scope};
 use informer_core::__private::lister::{Detached, HANDLES_AT_ONCE};
 use informer_core::lister::{Lister as CoreLister, Objects, TokenError, View};
 use informer_core::selector::LabelSelector;
@@ -22,7 +22,7 @@ use std::marker::PhantomData;
 /// Get one from [`informer.lister()`](crate::informers::informer::InformerHandle::lister).
 ///
 /// A lister does not keep its informer running. If the factory, or the informer's last `Leased` handle, is dropped without a
-/// stop, a read more than 10 s later **panics**. After `stop` or `request_stop`, the frozen cache stays readable.
+/// stop, a read more than a minute later **panics**. After `stop` or `request_stop`, the frozen cache stays readable.
 ///
 /// ```
 /// # use informer_runtime::adapters::exports as informer_tokio;
@@ -98,7 +98,11 @@ impl<T> Lister<T> {
     ///
     /// See the example on [`Lister`].
     pub fn lookup(&self, key: &Key<impl AsRef<str>>) -> Lookup<T> {
-        let found = if self.covers(key) { self.store.lookup(key) } else { Lookup::Gone };
+        let found = if self.covers(key) {
+            self.store.lookup(key)
+        } else {
+            Lookup::Unknown(out_of_scope(self.store.name(), key.borrowed(), "the lister has another namespace"))
+        };
         let exists = matches!(found, Lookup::Present(_) | Lookup::Undecodable(_));
         note_lookup(self.store.name(), || self.store.key(key.borrowed().to_key()), exists);
         found

@@ -35,7 +35,8 @@ use crate::base::sync::{Arc, Mutex, MutexGuard, Signal, deadline};
 use crate::informers::cache::lister::Lister;
 use crate::informers::events::Filtering;
 use crate::informers::handler::{
-    BorrowedDelivery, Channel, DeferredDrop, Deliveries, HandlerOptions, Next, OnSynced, OwnQueue, Registration, Seal,
+    BorrowedDelivery, Channel, DeferredDrop, Deliveries, EVERY_COMMIT, HandlerOptions, Next, OnSynced, OwnQueue,
+    Registration, Seal,
 };
 use crate::informers::informer::namespaces::NamespaceSet;
 use crate::informers::informer::{ForAdapters, InformerHandle};
@@ -161,7 +162,8 @@ impl<T: Send + Sync + 'static> ItemSource<T> {
         let ItemOptions { mut handler, limiter } = options;
         let machine = Arc::new(Mutex::new(Acknowledged::new(QueueConfig::new(random_seed()).limiter(limiter))));
         let queue = Arc::clone(&machine);
-        handler.own_queue = Some(OwnQueue::Items(Arc::new(move |key| is_unfinished(&queue.lock(), key))));
+        handler.own_queue =
+            Some(OwnQueue::Items(Arc::new(move |key| is_unfinished(&queue.lock(), key).then_some(EVERY_COMMIT))));
         handler.is_filtered = filter.is_some();
 
         let on_synced = handler.on_synced.clone().map(CatchDropPanic::new);

@@ -23,7 +23,7 @@ use crate::base::observe::panics::PanicLog;
 use crate::base::observe::trace::Trace;
 use crate::base::observe::{Gate, Observed, Observer};
 use crate::base::sync::atomic::{AtomicBool, Ordering};
-use crate::base::sync::{Arc, Mutex, OnceLock, Signal, Weak};
+use crate::base::sync::{Arc, Mutex, OnceLock, Signal, Weak, deadline};
 use crate::client::config::Config;
 use crate::informers::factory::registry::{Hold, InformerRegistry};
 use crate::informers::informer::decode_pool::DecodePool;
@@ -38,7 +38,7 @@ use informer_core::__private::registry::Scope;
 use informer_core::wire::Request;
 use std::any::Any;
 use std::io;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use waits::{SyncWait, Wait, block_on_wait};
 
 /// Something that stops when its factory does.
@@ -104,6 +104,7 @@ impl FactoryCore {
         rollbacks.subscribe(&drivers);
         let clock = options.async_runtime.map_or_else(Clock::start, |tasks| Clock::reading(tasks.now));
         let attachments = options.parent_shared.upgrade().map(|parent| Arc::clone(&parent.attachments));
+        let first_list_progress = options.parent_shared.upgrade().map(|parent| Arc::clone(&parent.first_list_progress));
         let core = FactoryCore {
             config,
             shared: Arc::new(FactoryShared {
@@ -130,6 +131,7 @@ impl FactoryCore {
                 rollbacks,
                 attachments: attachments.unwrap_or_default(),
                 lease: options.parent_shared.upgrade().map(|parent| Arc::clone(&parent.lease)).unwrap_or_default(),
+                first_list_progress: first_list_progress.unwrap_or_default(),
                 created_in: ShardSetup::current(),
             }),
             parent_shared: options.parent_shared,
@@ -360,6 +362,12 @@ impl FactoryCore {
     /// The informers that have no complete list yet or whose driver died, and why.
     pub fn lagging(&self) -> Vec<Lagging> {
         self.registry.statuses().iter().filter_map(|status| status.lagging()).collect()
+    }
+
+    /// The moment at which the first lists will have made no progress for `timeout`, unless that has passed.
+    pub(crate) fn progress_deadline(&self, timeout: Duration) -> Option<Instant> {
+        let last_progress = (*self.shared.first_list_progress.lock())?;
+        Some(deadline(last_progress, timeout)).filter(|deadline| self.clock().instant_now() < *deadline)
     }
 
     /// Checks whether all informers have synced. Returns `None` if so, and otherwise the generation of

@@ -57,7 +57,7 @@ impl Drop for Lease {
 /// A reference-counted handle to an informer, from `Factory::lease`. It is not a Kubernetes Lease.
 ///
 /// The informer stops when its last handle is dropped, unless it was also requested without one. Use it for a scope that is
-/// needed for a limited time. Handlers and listers do not keep it running, and a read more than 10 s after that drop panics.
+/// needed for a limited time. Handlers and listers do not keep it running, and a read more than a minute after that drop panics.
 #[derive(Clone)]
 pub struct Leased<I> {
     informer: I,

@@ -116,7 +116,7 @@ fn take_current<T: Send + Sync + 'static>(
         }
     }
     let seals = after == AfterSave::Drain && !barriers.is_empty();
-    let seal = seals.then(|| Seal::apply(informer.read(Store::clone), position, handlers, barriers.clone()));
+    let seal = seals.then(|| Seal::apply(informer.0.store.inspect(Store::clone), position, handlers, barriers.clone()));
     if seals {
         informer.0.seal.lock().clone_from(&seal);
         informer.0.sweep_kept();

@@ -20,7 +20,7 @@ use informer_core::listener::Notification;
 use informer_core::time::{Duration, Time};
 use informer_core::{Key, Obj};
 use std::any::Any;
-use std::collections::HashSet;
+use std::collections::HashMap;
 
 /// The shortest interval between the sweeps that follow commits. A sweep visits every kept object.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
@@ -50,7 +50,7 @@ struct Consumer {
 
 /// What a saved state needs beside the cached objects.
 pub(crate) struct Earlier<T> {
-    pub(crate) objects: EarlierObjects<Obj<T>>,
+    pub(crate) objects: Vec<Obj<T>>,
     /// The name of a handler for which the limit has released an object. It is returned at most once.
     pub(crate) incomplete_for: Option<String>,
 }
@@ -86,7 +86,7 @@ impl KeptObjects {
         let Some((kind, previous)) = classify(change) else { return };
         let mut state = self.0.lock();
         state.last_unfinished.clone_from(&handler.name);
-        state.unfinished.record_panic(handler.is_filtered, kind, &|| erase(previous));
+        state.unfinished.record_panic(handler.is_filtered, kind, change.key(), &|| erase(previous));
     }
 
     /// The objects that are kept for one handler.
@@ -104,7 +104,7 @@ impl KeptObjects {
         let released = state.unfinished.take_released();
         drop(state);
         drop(released);
-        Earlier { objects: restore_all(&objects), incomplete_for }
+        Earlier { objects: objects.iter().map(restore).collect(), incomplete_for }
     }
 }
 
@@ -167,14 +167,16 @@ impl KeptObjects {
 
         // The position comes first: the keys of the commits up to it have reached the queue.
         let position = consumer.handler.progress.processed().position;
-        let mut queued = HashSet::new();
+        let mut queued = HashMap::new();
         if let Some(own_queue) = &consumer.own_queue {
             let keys = self.0.lock().unfinished.keys_until(id, position);
-            queued.extend(keys.into_iter().filter(|key| own_queue.is_unfinished(key)));
+            for key in keys {
+                queued.entry(key).or_insert_with_key(|key| own_queue.first_unfinished(key));
+            }
         }
 
         let mut state = self.0.lock();
-        state.unfinished.advance(id, position, &|key: &Key| queued.contains(key));
+        state.unfinished.advance(id, position, &|key: &Key| queued.get(key).copied().flatten());
         if has_ended {
             state.last_unfinished.clone_from(&consumer.handler.name);
             if state.unfinished.is_incomplete(id) {

@@ -51,18 +51,22 @@ pub struct HandlerOptions {
 #[derive(Clone)]
 pub(crate) enum OwnQueue {
     /// The queue of an acknowledged stream.
-    Items(IsUnfinished),
+    Items(FirstUnfinished),
     /// The queue of `enqueue_to`, of `enqueue_mapped` or of a controller.
-    Workers(IsUnfinished),
+    Workers(FirstUnfinished),
 }
 
-/// True if a key is waiting, in flight or failing. The driver calls it, so it must not run user code or block.
-type IsUnfinished = Arc<dyn Fn(&Key) -> bool + Send + Sync>;
+/// Returns the position of the first commit whose change of a key may be waiting, in flight or failing. The driver calls
+/// it, so it must not run user code or block.
+type FirstUnfinished = Arc<dyn Fn(&Key) -> Option<u64> + Send + Sync>;
+
+/// The first unfinished position for a queue that cannot tell the changes of a key apart.
+pub(crate) const EVERY_COMMIT: u64 = 0;
 
 impl OwnQueue {
-    pub(super) fn is_unfinished(&self, key: &Key) -> bool {
-        let (OwnQueue::Items(is_unfinished) | OwnQueue::Workers(is_unfinished)) = self;
-        is_unfinished(key)
+    pub(super) fn first_unfinished(&self, key: &Key) -> Option<u64> {
+        let (OwnQueue::Items(first_unfinished) | OwnQueue::Workers(first_unfinished)) = self;
+        first_unfinished(key)
     }
 }
 

@@ -38,7 +38,21 @@ pub struct Registration {
     in_async_runtime: Option<fn() -> bool>,
 }
 
+/// Reads how far a handler has come. Unlike a [`Registration`], the handler's own function can hold it.
+pub(crate) struct ProcessedPosition(Arc<HandlerShared>);
+
+impl ProcessedPosition {
+    /// The position of a commit that the handler has processed. The change that it is processing comes later.
+    pub(crate) fn get(&self) -> u64 {
+        self.0.progress.processed().position
+    }
+}
+
 impl Registration {
+    pub(crate) fn processed_position(&self) -> ProcessedPosition {
+        ProcessedPosition(Arc::clone(&self.shared))
+    }
+
     pub(crate) fn new(
         channel: Arc<dyn AnyChannel>,
         remove: Arc<Remove>,

@@ -9,8 +9,8 @@ use crate::base::guard::lock_order::{self, Level};
 use crate::base::sync::Arc;
 use std::time::Duration;
 
-/// How long a program may take from the drop to its last read.
-const GRACE_PERIOD: Duration = Duration::from_secs(10);
+/// How long a program may take from the drop to its last read. It is twice a Pod's default grace period.
+const GRACE_PERIOD: Duration = Duration::from_secs(60);
 
 /// What was dropped.
 #[derive(Clone, Copy)]

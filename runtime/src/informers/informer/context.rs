@@ -18,6 +18,7 @@ use crate::informers::informer::decode_pool::DecodePool;
 use informer_core::Key;
 use informer_core::time::Time;
 use std::any::Any;
+use std::time::Instant;
 
 /// The state that a factory shares with its informers and their drivers.
 pub(crate) struct FactoryShared {
@@ -52,6 +53,8 @@ pub(crate) struct FactoryShared {
     pub(crate) attachments: Arc<Mutex<Vec<Arc<dyn Any + Send + Sync>>>>,
     /// The Lease of its manager's election, or else the name of its first group of shards.
     pub(crate) lease: Arc<OnceLock<Key>>,
+    /// When an informer last came closer to its first sync. The factory of a shard has that of its manager's factory.
+    pub(crate) first_list_progress: Arc<Mutex<Option<Instant>>>,
     /// Set if the factory was created for one start of a shard.
     pub(crate) created_in: Option<ShardSetup>,
 }

@@ -1,8 +1,12 @@
 //! [`Coverage`]: decides whether an object that a cache lacks is gone, or may exist.
 //!
+//! **A read says that an object is absent only if the informer watches the place where it would be.**
+//!
 //! | The key's namespace is | A lookup that finds nothing returns |
 //! |---|---|
-//! | Not watched | `Gone` |
+//! | Outside the informer's fixed namespaces, or missing for a namespaced kind | `Unknown`, which is permanent |
+//! | Outside the namespaces to which a forbidden informer has fallen back | `Unknown` |
+//! | Outside a set that the program edits | `Gone`, as for a selector |
 //! | Watched, but not synced or now forbidden | `Unknown` |
 //! | Watched by an informer that has ended without a stop | `Unknown` |
 //! | Watched and synced, even during an outage or after a stop | `Gone` |
@@ -12,11 +16,13 @@ use super::state::InformerState;
 use super::status::Status;
 use crate::base::sync::Arc;
 use crate::base::sync::atomic::Ordering;
-use crate::informers::cache::store::{ExplainMiss, Miss};
+use crate::informers::cache::store::{ExplainMiss, Miss, out_of_scope};
 use informer_core::__private::informer::unknown_cause;
 use informer_core::Escaped;
 use informer_core::reflector::Failure;
 use informer_core::store::UnknownCause;
+
+const NOT_WATCHED: &str = "it does not watch that namespace";
 
 /// What an informer watches, and the state of those watches.
 ///
@@ -24,6 +30,8 @@ use informer_core::store::UnknownCause;
 pub(super) struct Coverage {
     status: Arc<Status>,
     watched: Watched,
+    /// The resource is known to be namespaced. That of a parsed name is only assumed to be.
+    is_namespaced: bool,
 }
 
 enum Watched {
@@ -40,21 +48,22 @@ impl Coverage {
             (None, Some(namespace)) => Watched::Namespace(namespace.clone()),
             (None, None) => Watched::Everything,
         };
-        let coverage = Coverage { status: Arc::clone(&state.status), watched };
+        let is_namespaced = state.resource.namespaced && !state.resource.kind.is_empty();
+        let coverage = Coverage { status: Arc::clone(&state.status), watched, is_namespaced };
         Box::new(move |miss| coverage.explain(miss))
     }
 
     /// Returns why the object may exist, or `None` if it is gone.
     fn explain(&self, miss: Miss<'_>) -> Option<UnknownCause> {
         let status = &self.status;
-        let watch = self.watch_of(miss.key.namespace());
-        if !matches!(watch, WatchOf::Nothing)
-            && let Some(why) = self.unrequested_end()
-        {
-            return Some(self.cause(miss, why, None));
+        if self.lacks_namespace(miss) {
+            return Some(out_of_scope(&status.subject, miss.key, "the key has no namespace"));
         }
-        let (why, failure) = match watch {
-            WatchOf::Nothing => return None,
+        let (why, failure) = match self.watch_of(miss.key.namespace()) {
+            WatchOf::LeftOut => return None,
+            WatchOf::Never => return Some(out_of_scope(&status.subject, miss.key, NOT_WATCHED)),
+            WatchOf::NotNow => (NOT_WATCHED, None),
+            _ if let Some(why) = self.unrequested_end() => (why, None),
             WatchOf::Namespace(namespace) if namespace.is_ready() => return None,
             WatchOf::Namespace(namespace) if namespace.forbidden => ("the namespace is forbidden", namespace.failure),
             WatchOf::Namespace(namespace) => ("the namespace has not synced", namespace.failure),
@@ -63,11 +72,17 @@ impl Coverage {
         Some(self.cause(miss, why, failure))
     }
 
+    /// A program chooses the keys of its own source, with or without namespaces.
+    fn lacks_namespace(&self, miss: Miss<'_>) -> bool {
+        let has_server = !self.status.is_manual && !self.status.has_custom_source.load(Ordering::Acquire);
+        has_server && (miss.lacks_namespace || (self.is_namespaced && miss.key.namespace().is_empty()))
+    }
+
     fn watch_of(&self, namespace: &str) -> WatchOf {
         match &self.watched {
             Watched::Everything => WatchOf::Informer,
             Watched::Namespace(own) if own == namespace => WatchOf::Informer,
-            Watched::Namespace(_) => WatchOf::Nothing,
+            Watched::Namespace(_) => WatchOf::Never,
             Watched::Namespaces(statuses) => statuses.watch_of(namespace),
         }
     }

@@ -214,11 +214,21 @@ impl State {
 }
 
 /// Reads the statuses of a set's namespaces, without keeping the factory's state alive.
-pub(super) struct NamespaceStatuses(Arc<Mutex<State>>);
+pub(super) struct NamespaceStatuses {
+    state: Arc<Mutex<State>>,
+    /// The result for a namespace that is not in the set.
+    outside: WatchOf,
+}
 
 /// The watch that covers a namespace.
+#[derive(Clone)]
 pub(super) enum WatchOf {
-    Nothing,
+    /// None, and the namespaces are fixed.
+    Never,
+    /// None, and the informer follows the namespaces of another.
+    NotNow,
+    /// None, because the program has left the namespace out of a set that it edits.
+    LeftOut,
     /// The only watch of the informer.
     Informer,
     /// The namespace's own watch, which has this status.
@@ -227,12 +237,12 @@ pub(super) enum WatchOf {
 
 impl NamespaceStatuses {
     pub(super) fn watch_of(&self, namespace: &str) -> WatchOf {
-        let state = self.0.lock();
+        let state = self.state.lock();
         if state.cluster_wide.is_some() {
             return WatchOf::Informer;
         }
         let entry = state.entries.get(namespace).filter(|entry| entry.wanted);
-        entry.map_or(WatchOf::Nothing, |entry| WatchOf::Namespace(entry.status.clone()))
+        entry.map_or_else(|| self.outside.clone(), |entry| WatchOf::Namespace(entry.status.clone()))
     }
 }
 
@@ -255,7 +265,12 @@ impl NamespaceSet {
     }
 
     pub(super) fn statuses(&self) -> NamespaceStatuses {
-        NamespaceStatuses(Arc::clone(&self.state))
+        let outside = match self.kind {
+            SetKind::Editable(_) => WatchOf::LeftOut,
+            SetKind::Fixed(_) => WatchOf::Never,
+            SetKind::Fallback(_) => WatchOf::NotNow,
+        };
+        NamespaceStatuses { state: Arc::clone(&self.state), outside }
     }
 
     fn edit<R>(&self, edit: impl FnOnce(&mut BTreeMap<String, Entry>) -> R) -> R {
@@ -432,6 +447,14 @@ impl NamespaceSet {
     /// True if the namespace is in the set, synced and not forbidden. The empty name means all namespaces in the set.
     pub(crate) fn is_ready(&self, namespace: &str) -> bool {
         self.state.lock().is_ready(namespace)
+    }
+
+    /// The namespaces in the set that are not [ready](Self::is_ready).
+    pub(crate) fn unready(&self) -> Vec<(String, NamespaceStatus)> {
+        let state = self.state.lock();
+        let wanted = state.entries.iter().filter(|(_, entry)| entry.wanted);
+        let statuses = wanted.map(|(name, entry)| (name, state.cluster_wide.as_ref().unwrap_or(&entry.status)));
+        statuses.filter(|(_, status)| !status.is_ready()).map(|(name, status)| (name.clone(), status.clone())).collect()
     }
 
     /// Delays the removal of a namespace until the guard is dropped. `None` unless it [is ready](Self::is_ready).

@@ -10,6 +10,9 @@ use informer_core::Version;
 use informer_core::store::Snapshot;
 use informer_core::store::checkpoint::Saved;
 
+const WITHOUT_SCHEMA: &str = "any deletion that a handler has not finished; call schema(name) on the InformerSpec to keep \
+    those. The files saved so far open only if that name is the std::any::type_name of the cached type";
+
 impl<T: Send + Sync + 'static> InformerHandle<T> {
     /// Returns the current cache at once, for [`InformerSpec::preloaded`](super::InformerSpec::preloaded) in a later run;
     /// [`Saved::lines`] serializes it. `None` while the cache has no resource version, and for a shard or a
@@ -20,20 +23,20 @@ impl<T: Send + Sync + 'static> InformerHandle<T> {
     ///
     /// - A handler or an `events` loop has not processed it yet, or has panicked on it.
     /// - Its key is waiting, in flight or failing in `items`, in the queue of `enqueue_to` or in a controller.
-    /// - The same holds for a key to which `enqueue_mapped` has mapped it.
+    /// - A key to which `enqueue_mapped` has mapped it has had no successful attempt since.
     /// - The consumer was removed, drained or dropped before the deletion, and may have seen the object.
     ///
-    /// Every consumer of the next run receives these deletions. So one is left out if another consumer has finished with it
-    /// and a new object has its name, unless a handler has panicked on it.
+    /// Every consumer of the next run receives these deletions. So one is left out if a new object has its name: a consumer
+    /// may have gone on to that object, whose data a cleanup by name would delete.
     ///
     /// A consumer with a filter also gets its deletion of an object that has stopped matching. For that, the informer keeps
     /// the object's earlier version in the same way.
     ///
     /// The informer keeps at most 10,000 objects, or as many as the cache has had, for each running consumer, for all that
-    /// have ended, and for all panics. If that limit has dropped one, the next save logs a warning.
+    /// have ended, and for all panics. That limit drops earlier versions before deletions, and the next save logs a warning.
     ///
     /// It keeps none unless it has a [`schema`](super::InformerSpec::schema) or is preloaded. The state then has only the
-    /// cached objects, and the first save logs a warning.
+    /// cached objects, and the first call logs a warning. `save` and `drain_and_save` fail instead.
     pub fn saved(&self) -> Option<Saved<T>> {
         if self.0.is_partitioned() {
             return None;
@@ -45,7 +48,7 @@ impl<T: Send + Sync + 'static> InformerHandle<T> {
 
     /// The cached objects alone. `None` while the cache has no resource version.
     pub(crate) fn current_state(&self) -> Option<Saved<T>> {
-        let (snapshot, version) = self.read(|store| (store.snapshot(), store.version().to_version()));
+        let (snapshot, version) = self.0.store.inspect(|store| (store.snapshot(), store.version().to_version()));
         (!version.is_empty()).then(|| self.saved_of(&snapshot, version))
     }
 
@@ -73,22 +76,22 @@ impl<T: Send + Sync + 'static> InformerHandle<T> {
 impl InformerState {
     /// Fails if the informer cannot be saved.
     pub(crate) fn check_saving(&self) -> Result<(), Error> {
+        let subject = &self.status.subject;
         if self.is_partitioned() {
-            let subject = &self.status.subject;
             return Err(Error::InvalidSpec(format!("cannot save {subject}: it watches several namespaces or a shard")));
+        }
+        // A manually populated informer needs no kept objects, because it cannot be preloaded.
+        if self.kept.is_none() && !self.status.is_manual {
+            return Err(Error::InvalidSpec(format!("cannot save {subject}: the state would lack {WITHOUT_SCHEMA}")));
         }
         Ok(())
     }
 
-    /// Warns at the first save without kept objects. A manually populated informer needs none, because it cannot be preloaded.
+    /// Warns at the first state without kept objects.
     fn warn_of_missing_schema(&self) {
         if !self.status.is_manual && !self.has_warned_of_schema.swap(true, Ordering::Relaxed) {
-            self.shared.observe(&Observed::Ignored(&format!(
-                "{}: the saved state lacks any deletion that a handler has not finished; call schema(name) on the \
-                 InformerSpec to keep those. The files saved so far open only if that name is the std::any::type_name \
-                 of the cached type",
-                self.status.subject
-            )));
+            let subject = &self.status.subject;
+            self.shared.observe(&Observed::Ignored(&format!("{subject}: the saved state lacks {WITHOUT_SCHEMA}")));
         }
     }
 

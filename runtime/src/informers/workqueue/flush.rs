@@ -1,12 +1,13 @@
 //! [`WorkQueue::flushed`]: waits first for the keys that informers still have to add, and then for the workers.
 
 use super::WorkQueue;
-use super::sources::{SourceFailure, SourceWait};
+use super::sources::{MissingNamespaces, SourceFailure, SourceWait};
 use crate::base::sync::deadline;
 use informer_core::__private::queue::{FlushId, begin_flush, end_flush, failing_keys, is_flushed};
 use informer_core::Escaped;
 use std::fmt;
 use std::hash::Hash;
+use std::mem;
 use std::task::Poll;
 use std::time::{Duration, Instant};
 
@@ -20,15 +21,18 @@ const LISTED_KEYS: usize = 5;
 #[non_exhaustive]
 pub enum FlushError<K> {
     /// Every key has had its attempt, and these have failed since they last succeeded. Their retries go on.
-    /// It takes precedence over `NamespaceNotReady`, so a namespace may be missing too.
+    /// It takes precedence over the next two, so a namespace may be missing too.
     Failed(Vec<K>),
-    /// Every key has succeeded, but a multi-namespace informer is not synced in one of its namespaces, or is forbidden
-    /// there. The string names the resource and the first such namespace.
+    /// Every key has succeeded, but a multi-namespace informer is not synced in one of its namespaces. The string
+    /// names the resource and the first such namespace.
     NamespaceNotReady(String),
+    /// Like `NamespaceNotReady`, but the server responds with 403 for each such namespace, for example because it was
+    /// deleted with its Role. Waiting may not help, and the results for the other namespaces are complete.
+    NamespaceForbidden(String),
     /// The timeout has expired first.
     TimedOut,
     /// The queue was shut down, or an informer that fills it has stopped. That informer counts until its handler is
-    /// removed, or the queue gets another one.
+    /// removed, or the queue gets another informer of that kind.
     Stopped,
     /// The function of the `enqueue_mapped` handler with this name has panicked, so keys may be missing for good.
     /// Each later flush fails too, until that handler is removed.
@@ -136,7 +140,9 @@ impl<'a, K: Clone + Eq + Hash> FlushWait<'a, K> {
         if !failed.is_empty() {
             return Poll::Ready(Err(FlushError::Failed(failed)));
         }
-        Poll::Ready(self.sources.unready_namespace.take().map_or(Ok(()), |it| Err(FlushError::NamespaceNotReady(it))))
+        let MissingNamespaces { unsynced, forbidden } = mem::take(&mut self.sources.missing);
+        let error = unsynced.map(FlushError::NamespaceNotReady).or(forbidden.map(FlushError::NamespaceForbidden));
+        Poll::Ready(error.map_or(Ok(()), Err))
     }
 }
 
@@ -157,6 +163,9 @@ impl<K: fmt::Debug> fmt::Display for FlushError<K> {
             }
             FlushError::NamespaceNotReady(subject) => {
                 write!(f, "the queue may lack keys, because the cache of {} is not ready", Escaped(subject))
+            }
+            FlushError::NamespaceForbidden(subject) => {
+                write!(f, "the queue may lack keys, because the server responds with 403 for {}", Escaped(subject))
             }
             FlushError::TimedOut => f.write_str("the queue was not flushed in time; do its workers and informers run?"),
             FlushError::Stopped => f.write_str("the queue was shut down, or one of its informers has stopped"),

@@ -8,6 +8,7 @@
 pub(crate) mod enqueue;
 mod flush;
 mod idle;
+mod mapped_keys;
 mod rate_limiter;
 #[cfg(all(test, shuttle))]
 mod schedules;
@@ -87,6 +88,8 @@ struct State<K> {
     parked_at: Option<Pending>,
     /// The key and message of a worker's latest panic, until the test kit takes them.
     last_panic: Option<String>,
+    /// For the test kit.
+    errors: testing::RecentErrors,
     /// Set once the queue has metrics.
     meter: Option<Box<Meter>>,
     /// Wakes async workers for delayed keys. Set by the first such wait.
@@ -118,6 +121,7 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
             idle: IdleThreads::default(),
             parked_at: None,
             last_panic: None,
+            errors: testing::RecentErrors::default(),
             meter: None,
             #[cfg(feature = "async")]
             timer: None,

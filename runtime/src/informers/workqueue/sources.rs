@@ -21,15 +21,23 @@ pub(super) struct Sources {
 #[derive(Clone)]
 struct Source {
     informer: Weak<InformerState>,
+    /// The plural and the group.
+    resource: String,
     handler: Registration,
 }
 
 /// The sources that may still have keys from before one moment.
 pub(super) struct SourceWait {
     pending: Vec<PendingSource>,
-    /// A namespace whose keys a finished source may lack, with its resource.
-    pub(super) unready_namespace: Option<String>,
+    pub(super) missing: MissingNamespaces,
     progress: Arc<Signal>,
+}
+
+/// The first namespace of each sort whose keys a finished source may lack, with its resource.
+#[derive(Default)]
+pub(super) struct MissingNamespaces {
+    pub(super) unsynced: Option<String>,
+    pub(super) forbidden: Option<String>,
 }
 
 struct PendingSource {
@@ -49,14 +57,16 @@ impl Sources {
     pub(super) fn add(&self, informer: &Arc<InformerState>, handler: &Registration) {
         handler.add_listener(Arc::clone(&self.progress));
         let mut all = self.all.lock();
-        // A new source may replace one whose informer has stopped.
-        all.retain(|source| !source.handler.is_closed());
-        all.push(Source { informer: Arc::downgrade(informer), handler: handler.clone() });
+        let resource = informer.resource.to_string();
+        // A new source replaces those of its kind whose informer has stopped.
+        let is_replaced = |source: &Source| source.handler.is_closed() && source.resource == resource;
+        all.retain(|source| !source.handler.was_removed() && !is_replaced(source));
+        all.push(Source { informer: Arc::downgrade(informer), resource, handler: handler.clone() });
     }
 
     pub(super) fn begin_wait(&self) -> SourceWait {
         let pending = self.all.lock().iter().map(|it| PendingSource { source: it.clone(), barrier: None }).collect();
-        SourceWait { pending, unready_namespace: None, progress: Arc::clone(&self.progress) }
+        SourceWait { pending, missing: MissingNamespaces::default(), progress: Arc::clone(&self.progress) }
     }
 }
 
@@ -65,7 +75,7 @@ impl SourceWait {
     pub(super) fn poll(&mut self) -> Result<bool, SourceFailure> {
         let mut index = 0;
         while let Some(pending) = self.pending.get_mut(index) {
-            if pending.poll(&self.progress, &mut self.unready_namespace)? {
+            if pending.poll(&self.progress, &mut self.missing)? {
                 self.pending.swap_remove(index);
             } else {
                 index += 1;
@@ -76,7 +86,7 @@ impl SourceWait {
 }
 
 impl PendingSource {
-    fn poll(&mut self, progress: &Arc<Signal>, unready_namespace: &mut Option<String>) -> Result<bool, SourceFailure> {
+    fn poll(&mut self, progress: &Arc<Signal>, missing: &mut MissingNamespaces) -> Result<bool, SourceFailure> {
         let handler = &self.source.handler;
         // Read first, because a removal sets its flag before it closes the handler.
         let is_closed = handler.is_closed();
@@ -92,7 +102,7 @@ impl PendingSource {
 
         let barrier = self.barrier.get_or_insert_with(|| {
             // Before the barrier, which does not cover a namespace that is listed after it.
-            *unready_namespace = unready_namespace.take().or_else(|| self.source.unready_namespace());
+            self.source.find_missing_namespaces(missing);
             self.source.request_barrier(progress)
         });
         match barrier.get().map(Barrier::state) {
@@ -106,11 +116,12 @@ impl PendingSource {
 
 impl Source {
     /// A multi-namespace informer counts as synced without a namespace that is forbidden or keeps failing.
-    fn unready_namespace(&self) -> Option<String> {
-        let informer = self.informer.upgrade()?;
-        let namespaces = informer.namespaces.as_ref()?;
-        let name = namespaces.wanted().into_iter().find(|name| !namespaces.is_ready(name))?;
-        Some(format!("{} in namespace {name:?}", informer.resource))
+    fn find_missing_namespaces(&self, missing: &mut MissingNamespaces) {
+        let Some(informer) = self.informer.upgrade() else { return };
+        for (name, status) in informer.namespaces.iter().flat_map(|namespaces| namespaces.unready()) {
+            let first = if status.forbidden { &mut missing.forbidden } else { &mut missing.unsynced };
+            first.get_or_insert_with(|| format!("{} in namespace {name:?}", informer.resource));
+        }
     }
 
     /// If the informer stops first, the result stays empty, and the handler is closed.

@@ -2,8 +2,24 @@
 
 use super::WorkQueue;
 use informer_core::__private::queue::{end_bursts, failing_keys};
+use std::collections::{BTreeMap, VecDeque};
 use std::fmt::Debug;
 use std::hash::Hash;
+
+/// The most keys whose error a queue remembers.
+const MAX_ERRORS: usize = 100;
+
+/// The latest error of the keys that have failed most recently. A key is its `Debug` text.
+#[derive(Default)]
+pub(super) struct RecentErrors(VecDeque<(String, String)>);
+
+impl RecentErrors {
+    pub(super) fn add(&mut self, key: String, error: String) {
+        self.0.retain(|(other, _)| *other != key);
+        self.0.truncate(MAX_ERRORS - 1);
+        self.0.push_front((key, error));
+    }
+}
 
 /// A work queue without its key type.
 pub trait AnyQueue: Debug + Send + Sync {
@@ -44,9 +60,13 @@ impl<K: Clone + Eq + Hash + Debug + Send> AnyQueue for WorkQueue<K> {
         let mut state = self.0.state.lock();
         let keys = failing_keys(&state.queue);
         let panic = state.last_panic.take();
+        let errors = BTreeMap::from_iter(state.errors.0.clone());
         drop(state);
-        let failing =
-            keys.iter().take(limit).map(|key| format!("{key:?}: its last attempt in a work queue has failed"));
-        failing.chain(panic).collect()
+        let describe = |key: &K| {
+            let key = format!("{key:?}");
+            let error = errors.get(&key).map_or("its last attempt in a work queue has failed", String::as_str);
+            format!("{key}: {error}")
+        };
+        keys.iter().take(limit).map(describe).chain(panic).collect()
     }
 }

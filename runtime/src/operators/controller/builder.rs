@@ -14,7 +14,7 @@ use crate::informers::workqueue::RateLimiter;
 use crate::operators::reconcile::fleet::Fleet;
 use crate::operators::reconcile::read_source::ReadSource;
 use crate::operators::reconcile::run::Membership;
-use informer_core::__private::decode::probe;
+use informer_core::__private::decode::{probe, probe_object};
 use informer_core::__private::reconcile::Policy;
 use informer_core::__private::rollout::RolloutRules;
 use informer_core::controller::{Mapper, Predicate, Readiness, Rollout, itself};
@@ -194,7 +194,7 @@ impl<T: Object> ControllerBuilder<T> {
 
     /// Declares an informer for tracked reads.
     pub fn reads<U: Object>(mut self, informer: &InformerHandle<U>) -> Self {
-        informer.0.is_read.get_or_init(|| ());
+        informer.0.read_probe.get_or_init(|| probe_object::<U>);
         self.settings.add_reads(informer, ReadSource::new(informer));
         self
     }
@@ -282,7 +282,9 @@ impl<T: Object> ControllerBuilder<T> {
         }
 
         policy.has_only = self.only.is_some();
-        policy.owns_condition |= self.settings.has_own_kind;
+        if self.settings.has_own_kind {
+            policy.claim_kind(self.primary.resource());
+        }
         self.settings.deadline.get_or_insert(RECONCILER_DEADLINE);
         // The status of a parent that does not decode has to say why it is not reconciled.
         self.settings.reconcile_undecodable = true;

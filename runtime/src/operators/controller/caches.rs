@@ -6,6 +6,7 @@ use crate::informers::informer::namespaces::{NamespaceGuard, NamespaceSet};
 use crate::informers::informer::{AnyCache, ChangeListener};
 use informer_core::__private::controller::{Admission, Caches, HoldReason};
 use informer_core::Key;
+use informer_core::store::UnknownCause;
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 
@@ -98,6 +99,11 @@ impl SourceCaches {
         self.all.first()?.namespaces()
     }
 
+    /// Why the primary cache will never know of the key's object. A reconcile would take that object for deleted.
+    pub(super) fn out_of_scope(&self, key: &Key) -> Option<UnknownCause> {
+        self.all.first()?.out_of_scope(key)
+    }
+
     /// The cache whose undecodable objects are not reconciled.
     pub(super) fn blocking_cache(&self) -> Option<&Arc<dyn AnyCache>> {
         self.all.first().filter(|_| !self.reconcile_undecodable)
@@ -122,12 +128,15 @@ impl Caches for SourceCaches {
     /// A cluster-scoped key may depend on objects anywhere, so it needs all namespaces.
     fn is_namespace_ready(&mut self, key: &Key) -> bool {
         self.guards.clear();
+        if self.out_of_scope(key).is_some() {
+            return false;
+        }
         self.guards.extend(self.namespaces.iter().map_while(|set| set.guard(key.namespace())));
         self.guards.len() == self.namespaces.len()
     }
 
     fn is_namespace_watched(&self, key: &Key) -> bool {
-        self.primary_namespaces().is_none_or(|set| set.contains(key.namespace()))
+        self.out_of_scope(key).is_none() && self.primary_namespaces().is_none_or(|set| set.contains(key.namespace()))
     }
 
     fn is_undecodable(&self, key: &Key) -> bool {

@@ -15,6 +15,7 @@ use crate::base::error::Error;
 use crate::base::sync::Arc;
 use crate::base::sync::atomic::Ordering;
 use crate::client::api::adapter::Verbs;
+use crate::client::api::altered_caches::note_fetched;
 use crate::operators::controller::Context;
 use crate::operators::reconcile::read_source::{Fetched, FetchedCopy, Json, ReadSource, Stamp};
 use crate::operators::reconcile::response::{Header, decode};
@@ -48,6 +49,7 @@ fn decode_object<K: Object>(scope: Option<&ReconcileScope>, key: &Key, json: Opt
     if let Some(scope) = scope {
         scope.run.hands_out(&K::resource(), || Some(json.clone()));
     }
+    note_fetched(&K::resource(), &json);
     let object = if K::PROJECTION.is_some() { K::decode(&json, &K::resource()) } else { decode_json(&json) };
     object.map(Some).map_err(|error| Error::Context(format!("cannot decode {key}: {error}")))
 }

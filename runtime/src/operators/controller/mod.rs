@@ -14,6 +14,7 @@ mod every_replica;
 pub(crate) mod failing_keys;
 mod failures;
 pub(crate) mod fetch;
+mod first_pass;
 mod held_keys;
 mod held_log;
 mod inferred_owner;

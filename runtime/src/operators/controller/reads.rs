@@ -9,10 +9,10 @@ use crate::informers::informer::{ForAdapters, InformerHandle};
 use crate::operators::controller::Context;
 use crate::operators::controller::scope::record_failure;
 use crate::operators::controller::source::{self, Attached};
-use crate::operators::controller::source_context::{SourceContext, no_indexes};
+use crate::operators::controller::source_context::SourceContext;
 use crate::operators::reconcile::read_source::ReadSource;
 use informer_core::__private::controller::{Query, index_values};
-use informer_core::__private::decode::secret_values;
+use informer_core::__private::decode::{guessed_values, guessed_values_of_change, secret_values};
 use informer_core::listener::{Cause, Notification};
 use informer_core::lister::Objects;
 use informer_core::queue::Priority;
@@ -76,17 +76,47 @@ impl<T> Context<T> {
         objects.inspect(|objects| self.record_inputs(objects)).inspect_err(|error| self.failed(error))
     }
 
-    /// Like [`read`](Self::read), for the objects that have `value` in `index`, sorted by key. An object that has never decoded
-    /// is in no index.
+    /// Like [`read`](Self::read), for the objects that have `value` in `index`, sorted by key.
     ///
     /// # Errors
     ///
-    /// As [`read_matching`](Self::read_matching), and if the index does not exist.
+    /// As [`read_matching`](Self::read_matching), and if the index does not exist. An object that does not decode fails the
+    /// read if the parts of it that fit the type have `value`.
     pub fn read_indexed<K, V: IndexValue>(&self, index: &Index<K, V>, value: &V::Query) -> Result<Vec<Obj<K>>, Error> {
-        let query = Query::Index(index.name().into(), V::to_text(value).into());
+        let text = V::to_text(value);
+        let query = Query::Index(index.name().into(), text.to_string());
         let read = self.tracked(&index.store, "", query, || (index.store.undecodable(), index.try_get(value)));
-        let objects = read.and_then(|(bad, objects)| sorted(&objects?, &bad));
+        let objects = read.and_then(|(bad, objects)| {
+            let objects = objects?;
+            for object in &bad {
+                self.refuse_if_indexed(&index.store, object, index.name(), &text)?;
+            }
+            sorted(&objects, &bad)
+        });
         objects.inspect(|objects| self.record_inputs(objects)).inspect_err(|error| self.failed(error))
+    }
+
+    /// Fails if the undecodable `object` may have `value` in `index`.
+    fn refuse_if_indexed<K>(
+        &self,
+        store: &Arc<SharedStore<K>>,
+        object: &Undecodable<K>,
+        index: &str,
+        value: &str,
+    ) -> Result<(), Error> {
+        match guessed_values(object, index) {
+            Some(values) if values.iter().all(|other| other != value) => return Ok(()),
+            Some(_) => {}
+            // The object is older than the index or the controller.
+            None => {
+                let state = self.scope.as_ref().and_then(|scope| scope.state());
+                let address = Arc::as_ptr(store).addr();
+                if let Some(source) = state.iter().flat_map(|state| &state.reads).find(|it| it.store == address) {
+                    source.decode_again();
+                }
+            }
+        }
+        Err(undecodable(object))
     }
 
     /// Records the versions of all objects that the reconciler receives. A change of one explains a changed child.
@@ -191,7 +221,10 @@ impl ReadSource {
             let Some(source) = source.upgrade() else { return };
             let mut keys = Vec::new();
             let states = change.before().into_iter().chain(change.after());
-            source.dependencies.lock().affected(change.key().borrowed(), states, no_indexes, &mut keys);
+            let guessed = |index: &str, found: &mut dyn FnMut(&str)| {
+                guessed_values_of_change(change, index).for_each(|value| found(value));
+            };
+            source.dependencies.lock().affected(change.key().borrowed(), states, guessed, &mut keys);
             // The indexes still have the object's last state that decoded.
             if let Some(last_good) = store.get(change.key()) {
                 keys.extend(source.affected(&store, None, &last_good));

@@ -350,6 +350,9 @@ impl ControllerCore {
         let controller = &*self.name;
         match report {
             Report::MemberBehind(cache) => self.report_behind(&**cache),
+            Report::OutOfScope(cause) => {
+                self.observe(&Observed::Ignored(&format!("controller of {controller} has dropped a key: {cause}")));
+            }
             Report::Undecodable(object) => self.observe(&Observed::ReconcileSkipped { controller, object }),
             Report::Unwatched { source, key } => {
                 self.observe(&Observed::NamespaceNotWatched { controller, source, namespace: key.namespace() });

@@ -5,7 +5,7 @@ use super::scope::is_same_collection;
 use super::trigger::Trigger;
 use crate::base::observe::Observed;
 use crate::base::sync::{Arc, Mutex};
-use crate::informers::handler::OwnQueue;
+use crate::informers::handler::{EVERY_COMMIT, OwnQueue};
 use crate::informers::informer::AnyCache;
 use crate::operators::reconcile::state::OperatorState;
 use informer_core::__private::controller::{Dependencies, ParentUpdate};
@@ -62,11 +62,13 @@ impl SourceContext {
     pub(super) fn own_queue(&self, is_cached: Box<dyn Fn(&Key) -> bool + Send + Sync>) -> OwnQueue {
         let core = Arc::downgrade(&self.core);
         OwnQueue::Workers(Arc::new(move |key| {
-            let Some(core) = core.upgrade() else { return true };
+            let Some(core) = core.upgrade() else { return Some(EVERY_COMMIT) };
             let is_cached = is_cached(key);
             let state = core.state.lock();
             let queue = state.dispatcher.queue();
-            queue.is_shutting_down() || is_unfinished(queue, key, is_cached) || state.admission.is_held(key)
+            let has_work =
+                queue.is_shutting_down() || is_unfinished(queue, key, is_cached) || state.admission.is_held(key);
+            has_work.then_some(EVERY_COMMIT)
         }))
     }
 

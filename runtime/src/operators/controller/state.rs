@@ -16,6 +16,7 @@
 
 use super::caches::SourceCaches;
 use super::failures::Failures;
+use super::first_pass::FirstPass;
 use super::held_log::HeldLog;
 use super::own_writes::{ExpectedWrite, LaggingCache};
 use super::relists::Relists;
@@ -33,7 +34,7 @@ use informer_core::__private::controller::{
 use informer_core::Key;
 use informer_core::controller::{Controller, Finished, Run, Verdict};
 use informer_core::queue::Priority;
-use informer_core::store::BadItem;
+use informer_core::store::{BadItem, UnknownCause};
 use informer_core::time::{Duration, Time};
 use std::mem;
 
@@ -55,6 +56,7 @@ pub(super) struct ControllerState {
     /// Dropped when the last reconcile after a stop has ended, because it keeps caches alive.
     operator: Option<Arc<OperatorState>>,
     pub(super) failing: Failures,
+    pub(super) first_pass: FirstPass,
     pub(super) held_log: HeldLog,
     #[cfg(feature = "async")]
     pub(super) next_poll_warning: Time,
@@ -99,6 +101,7 @@ pub(super) enum WorkerStep {
 /// Something to pass to the observer after the lock is released.
 pub(super) enum Report {
     MemberBehind(Arc<dyn AnyCache>),
+    OutOfScope(UnknownCause),
     Undecodable(BadItem),
     WritesTimedOut { key: Key, cache: Option<LaggingCache> },
     Unwatched { source: String, key: Key },
@@ -122,6 +125,7 @@ impl ControllerState {
         relists: Relists,
         operator: Option<Arc<OperatorState>>,
         concurrency: Option<Concurrency>,
+        first_pass: FirstPass,
     ) -> Self {
         ControllerState {
             dispatcher,
@@ -131,6 +135,7 @@ impl ControllerState {
             relists,
             operator,
             failing: Failures::default(),
+            first_pass,
             held_log: HeldLog::default(),
             #[cfg(feature = "async")]
             next_poll_warning: Time::ZERO,
@@ -155,8 +160,10 @@ impl ControllerState {
 
     /// Starts a run for a free worker, or else counts that worker as waiting.
     pub(super) fn next_step(&mut self, now: Time, conditions: Conditions, reports: &mut Vec<Report>) -> WorkerStep {
-        if conditions.hold_reason() == Some(HoldReason::NotLeader) {
-            self.sweep_queue();
+        match conditions.hold_reason() {
+            None => self.first_pass.begin(&mut self.dispatcher),
+            Some(HoldReason::NotLeader) => self.sweep_queue(),
+            Some(_) => {}
         }
         self.leading_since = conditions.leading.then(|| self.leading_since.unwrap_or(now));
         let lowest = self.concurrency.as_ref().map_or(Priority::Low, Concurrency::lowest_priority);
@@ -226,11 +233,14 @@ impl ControllerState {
 
     /// Forgets a key that admission has dropped, or describes why it is held.
     fn handle_key_event(&mut self, key: Key, event: KeyEvent) -> Option<Report> {
+        if matches!(event, KeyEvent::Dropped(_) | KeyEvent::Held(HoldReason::Namespace | HoldReason::Undecodable)) {
+            self.first_pass.remove(&key);
+        }
         match event {
             KeyEvent::Dropped(_) => {
                 self.failing.forget(&key);
                 self.echoes.forget(&key);
-                None
+                self.caches.out_of_scope(&key).map(Report::OutOfScope)
             }
             KeyEvent::WritesTimedOut => {
                 let cache = self.admission.expected_writes(&key).find_map(ExpectedWrite::lagging_cache);
@@ -247,6 +257,7 @@ impl ControllerState {
     /// Records the end of a run, and frees its key.
     pub(super) fn run_ended(&mut self, now: Time, mut run: Run, verdict: Verdict) -> RunEnd {
         let trigger = Trigger::of(&run);
+        self.first_pass.remove(run.key());
         if let Some(position) = self.running.iter().position(|running| running.key == *run.key()) {
             self.running.remove(position);
         }

@@ -18,9 +18,9 @@ pub(crate) struct SyncLimits {
 }
 
 impl SyncLimits {
-    /// True if a shard fails whose sources have not synced after this long.
-    pub(crate) fn is_late(self, waited: Duration) -> bool {
-        !self.holds_controllers && waited >= self.timeout
+    /// True if a shard fails whose sources, in `factory`, have not synced after this long.
+    pub(crate) fn is_late(self, waited: Duration, factory: &FactoryCore) -> bool {
+        !self.holds_controllers && waited >= self.timeout && factory.progress_deadline(self.timeout).is_none()
     }
 
     /// True if each of the factory's controllers has a source that has never synced, and keeps failing.

@@ -138,7 +138,7 @@ impl Elector {
         self
     }
 
-    /// Replaces the durations. The election must not have started.
+    /// Replaces the durations. The election must not be under way.
     pub(crate) fn set_timing(&self, timing: informer_core::leader::Timing) {
         self.state.lock().election = Election::new(&self.identity, timing, random_seed());
     }
@@ -336,12 +336,35 @@ impl Elector {
         self.wake.notify();
     }
 
-    /// Passes an input to the election, and reports a resulting change of leadership.
+    pub(crate) fn lease_duration(&self) -> Duration {
+        self.state.lock().election.timing().lease_duration()
+    }
+
+    /// Releases the Lease, and keeps the request loop for [`campaign_again`](Self::campaign_again).
+    pub(crate) fn step_down(&self) {
+        self.pass(Input::Release);
+    }
+
+    /// Begins a new election. The last one must have ended.
+    pub(crate) fn campaign_again(&self) {
+        let timing = self.state.lock().election.timing();
+        self.set_timing(timing);
+        self.wake.notify();
+    }
+
+    /// Passes an input to the election. The request loop ends after a `Release` or an `Abandon`.
     pub(crate) fn handle(&self, input: Input<'_>) {
+        if matches!(input, Input::Release | Input::Abandon) {
+            self.state.lock().rejoins = false;
+        }
+        self.pass(input);
+    }
+
+    /// Passes an input to the election, and reports a resulting change of leadership.
+    fn pass(&self, input: Input<'_>) {
         let is_tick = input == Input::Tick;
         let mut state = self.state.lock();
-        let State { election, has_led, error, rejoins, .. } = &mut *state;
-        *rejoins &= !matches!(input, Input::Release | Input::Abandon);
+        let State { election, has_led, error, .. } = &mut *state;
         let had_ended = election.ended().is_some();
         let previous = election.holder().map(String::from);
         election.handle(self.clock.now(), input);

@@ -35,6 +35,8 @@ pub(super) struct ManagerShared {
     pub(super) shards: Mutex<Vec<Arc<dyn ManagedFactory>>>,
     pub(super) shard_statuses: Mutex<Vec<ShardStatus>>,
     pub(super) can_shards_work: AtomicBool,
+    /// The controllers with `on_every_replica` have attempted their first keys, or the time for that is over.
+    pub(super) has_first_pass: AtomicBool,
     /// `run` returns an error.
     pub(super) failed: AtomicBool,
     pub(super) hooks: Arc<Hooks>,
@@ -72,6 +74,7 @@ impl ManagerHandle {
     /// Returns the result of `/readyz`: true from when the caches have synced until shutdown starts, on standbys too. With leader
     /// election or shards, the server must also have shown that this replica may update its Leases. With shards, the caches of
     /// its first shard count too. With [`check_needs`](super::ManagerOptions::check_needs), so do its permissions and CRDs.
+    /// A controller with `on_every_replica` must have attempted each of its first keys, or have had `sync_timeout` for that.
     ///
     /// It also runs the readiness checks that you added, and blocks for up to a second if one of them does.
     pub fn is_ready(&self) -> bool {
@@ -104,6 +107,7 @@ impl ManagerHandle {
         self.has_synced()
             && self.can_take_part()
             && self.can_shards_work()
+            && self.has_first_pass()
             && !self.0.lacks_something()
             && self.stop_reason().is_none()
             && !self.has_failed()
@@ -119,6 +123,10 @@ impl ManagerHandle {
     /// False until a shard has synced in this replica, unless the replica has no shard to run.
     pub(super) fn can_shards_work(&self) -> bool {
         self.0.hooks.is_planning() || self.0.can_shards_work.load(Ordering::Acquire)
+    }
+
+    pub(super) fn has_first_pass(&self) -> bool {
+        self.0.has_first_pass.load(Ordering::Acquire)
     }
 
     pub(super) fn has_synced(&self) -> bool {

@@ -57,6 +57,9 @@ pub(super) fn serve(options: HttpOptions, manager: &ManagerHandle) -> Result<Opt
         "/readyz" if handle.has_synced() && !handle.can_shards_work() => {
             probe(false, "no shard has synced in this replica; see the log", &handle.0.readiness)
         }
+        "/readyz" if handle.has_synced() && !handle.has_first_pass() => {
+            probe(false, "a controller has not reconciled its first keys yet", &handle.0.readiness)
+        }
         "/readyz" => {
             probe(handle.is_serving(), "the caches have not synced, or the manager is stopping", &handle.0.readiness)
         }

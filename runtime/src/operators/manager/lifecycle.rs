@@ -9,6 +9,7 @@
 
 mod elsewhere;
 pub(crate) mod exploration;
+mod first_pass;
 mod namespaces;
 pub(crate) mod needs;
 mod plan;
@@ -57,6 +58,10 @@ pub struct ManagerCore {
     term: Term,
     /// Set while this replica leads.
     barrier: Option<Barrier>,
+    /// Set while the replica stays out of the election, because its caches could not catch up.
+    campaigns_again_at: Option<Instant>,
+    /// Set while readiness waits for the first pass of the controllers with `on_every_replica`.
+    first_pass_until: Option<Instant>,
     groups: Vec<ShardGroup>,
     planning: Option<Planning>,
     factory_options: FactoryOptions,
@@ -127,6 +132,7 @@ impl ManagerCore {
             shards: Mutex::default(),
             shard_statuses: Mutex::default(),
             can_shards_work: AtomicBool::new(true),
+            has_first_pass: AtomicBool::new(false),
             failed: AtomicBool::new(false),
             hooks,
             tasks: Arc::default(),
@@ -148,6 +154,8 @@ impl ManagerCore {
             started: Round::now(),
             term: Term::new(Holder::Manager, factory_options.rejoins),
             barrier: None,
+            campaigns_again_at: None,
+            first_pass_until: None,
             groups: Vec::new(),
             planning: None,
             factory_options,
@@ -386,6 +394,10 @@ impl ManagerCore {
             Poll::Pending => true,
         };
         let lagging = self.handle.factory().lagging();
+        // A restart would only begin a slow list again. A plan is run by a person, and keeps its deadline.
+        let progress_deadline =
+            self.handle.factory().progress_deadline(self.sync_timeout).filter(|_| self.planning.is_none());
+        let until = progress_deadline.map_or(until, |later| later.max(until));
         let may_skip = self.starts_independently && self.planning.is_none();
         let has_shards = !self.groups.is_empty();
         let skip =
@@ -402,6 +414,9 @@ impl ManagerCore {
             if is_searching {
                 return Some(ManagerStep::Wait(seen, None));
             }
+            // Before the flag below, so that a replica without such a controller is ready as soon as it has synced.
+            self.first_pass_until = Some(deadline(now, self.sync_timeout));
+            self.awaits_first_pass(now);
             self.handle.0.hooks.synced.store(true, Ordering::Release);
             self.handle.factory().wake_controllers();
             self.start_tasks(RunWhen::AfterSync, now);
@@ -436,11 +451,12 @@ impl ManagerCore {
             TermProgress::Pending => false,
             TermProgress::Stopping => return None,
         };
-        if !is_settled || self.groups.iter().any(ShardGroup::needs_polling) {
+        if self.awaits_first_pass(now) || !is_settled || self.groups.iter().any(ShardGroup::needs_polling) {
             return Some(ManagerStep::Wait(seen, Some(now + POLL_INTERVAL)));
         }
         // A loss that this check finds notifies the signal, so the wait returns at once.
-        Some(ManagerStep::Wait(seen, self.handle.elector().and_then(|elector| elector.check().ok()?)))
+        let expires_at = self.handle.elector().and_then(|elector| elector.check().ok()?);
+        Some(ManagerStep::Wait(seen, self.campaigns_again_at.or(expires_at)))
     }
 
     /// Begins the shutdown if there is a reason to. Returns true if it did.

@@ -84,6 +84,9 @@ impl ManagerOptions {
     /// up, starts its leader tasks anew and reconciles every key. A shard that loses its Lease keeps its cache too. If the cancelled
     /// work does not end within the [shutdown timeout](Self::shutdown_timeout), `run` still fails.
     ///
+    /// A new leader whose caches do not catch up within the [sync timeout](Self::sync_timeout) also continues as a standby. It
+    /// logs why, releases the Lease, and stays out of the election for one lease duration.
+    ///
     /// Leader tasks must be added with `Manager::add_leader_task`. Another replica may have led in between, so do not keep state
     /// in memory that only a leader keeps current.
     ///
@@ -193,8 +196,10 @@ impl ManagerOptions {
         self
     }
 
-    /// Sets how long `run` waits for the caches to sync, and to catch up after it has acquired a Lease, before it
-    /// fails. The default is 2 minutes.
+    /// Sets how long `run` waits for the caches before it fails. The default is 2 minutes.
+    ///
+    /// At the start, only the time counts in which no first list makes progress. A list that keeps starting over makes none.
+    /// For a plan, and for catching up after the Lease is acquired, all time counts.
     #[doc(alias = "CacheSyncTimeout")]
     pub fn sync_timeout(mut self, timeout: Duration) -> Self {
         self.sync_timeout = timeout;

@@ -71,6 +71,13 @@ impl PlanEntry {
         }
     }
 
+    /// Records that the parent is no longer selected, and keeps its outside resources.
+    pub(crate) fn mark_cleanup_deferred(&self) {
+        if let Some(parent) = &self.parent {
+            self.log.with(|planner| planner.cleanup_deferred(parent));
+        }
+    }
+
     pub(super) fn is_finished(&self) -> bool {
         self.log.with(|_| ()).is_none()
     }

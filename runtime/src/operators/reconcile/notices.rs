@@ -72,6 +72,7 @@ pub(super) fn report(notice: Notice, host: &dyn Host, state: &OperatorState, run
         Notice::PlanIncomplete(reason) => in_plan(&|plan| plan.mark_incomplete(&reason)),
         Notice::PlanPaused => in_plan(&PlanEntry::mark_paused),
         Notice::PlanHeld => in_plan(&PlanEntry::mark_rollout_held),
+        Notice::PlanCleanupDeferred => in_plan(&PlanEntry::mark_cleanup_deferred),
     }
 }
 

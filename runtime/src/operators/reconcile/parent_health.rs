@@ -8,6 +8,7 @@ use crate::base::clock::system_wall_clock;
 use crate::base::guard::{self, CatchDropPanic};
 use crate::base::sync::Mutex;
 use informer_core::__private::reconcile::{Cached, FalseCondition, Rules, UnhealthyGroup, UnhealthyParents};
+use informer_core::object::Meta;
 use informer_core::{Key, Obj, Object};
 use serde::Serialize;
 use std::any::Any;
@@ -41,9 +42,14 @@ impl ParentHealth {
     }
 }
 
-/// A parent that has left keeps its last conditions, so those count only until its cleanup has ended.
-fn own_conditions(parent: &dyn Cached, rules: &Rules, is_member: &dyn Fn() -> bool) -> Vec<FalseCondition> {
+/// A parent that has left keeps its last conditions, so those count only while its cleanup is due.
+fn own_conditions<T: Object + Serialize>(
+    parent: &Obj<T>,
+    rules: &Rules,
+    is_member: &dyn Fn() -> bool,
+) -> Vec<FalseCondition> {
     let conditions = FalseCondition::all_of(parent, rules);
-    let awaits_cleanup = || rules.policy.finalizers().any(|own| parent.finalizers().contains(&own.as_str()));
+    let has_finalizer = || rules.policy.finalizers().any(|own| Cached::finalizers(parent).contains(&own.as_str()));
+    let awaits_cleanup = || has_finalizer() && !rules.policy.defers_cleanup(parent.metadata().is_terminating());
     if !conditions.is_empty() && (awaits_cleanup() || is_member()) { conditions } else { Vec::new() }
 }

@@ -6,6 +6,7 @@
 //! | `Controller::fetches` | a [`Stamp`] of each object | a GET, whose response is kept while some key reads it |
 
 use crate::base::clock::random_seed;
+use crate::base::sync::atomic::Ordering;
 use crate::base::sync::{Arc, Mutex};
 use crate::informers::cache::lister::Lister;
 use crate::informers::informer::{AnyCache, InformerHandle};
@@ -27,6 +28,8 @@ pub(crate) struct ReadSource {
     /// Set if it was declared with `Controller::fetches`.
     pub(crate) fetched: Option<Fetched>,
     pub(crate) input_version: Box<InputVersion>,
+    /// The number of the informer's lists when it was last asked to decode its objects again.
+    refreshed_at: Mutex<Option<u64>>,
 }
 
 /// Returns the [`input_version`] of a cached object.
@@ -52,7 +55,16 @@ impl ReadSource {
             store: Arc::as_ptr(&informer.0.store).addr(),
             dependencies: Mutex::new(Dependencies::new(random_seed())),
             fetched,
+            refreshed_at: Mutex::new(None),
         })
+    }
+
+    /// Asks the informer for a refresh, unless an earlier one is still to come.
+    pub(crate) fn decode_again(&self) {
+        let lists = self.cache.status().lists.load(Ordering::Relaxed);
+        if self.refreshed_at.lock().replace(lists) != Some(lists) {
+            self.cache.refresh();
+        }
     }
 
     /// Lets `remove` drop reads of `reader`, and then frees the fetched objects that no key reads any more.

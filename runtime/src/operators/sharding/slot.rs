@@ -109,10 +109,12 @@ impl Slot {
         if self.term.is_overdue(now) {
             return Some(ShardFailure::Stuck(Arc::clone(&self.elector)));
         }
-        let is_late = limits.is_late(now.since(self.running_since()?));
+        let is_late = limits.is_late(now.since(self.running_since()?), factory);
         let ShardStartup::Running { barrier, .. } = &mut self.startup else { return None };
         let failed = unsynced_informers(factory).find(|informer| informer.dead || is_late);
-        let behind = barrier.poll(factory, limits).err();
+        // A new shard catches up by its first list.
+        let behind =
+            barrier.poll(factory, limits).err().filter(|_| factory.progress_deadline(limits.timeout).is_none());
         failed.map(ShardFailure::Informer).or(behind.map(ShardFailure::CachesBehind))
     }
 

@@ -46,7 +46,7 @@ impl Withdrawal {
         if self.is_stopping() {
             return None;
         }
-        let is_late = limits.is_late(now.since(self.since));
+        let is_late = limits.is_late(now.since(self.since), self.factory.core());
         unsynced_informers(self.factory.core()).find(|one| one.dead || is_late)
     }
 }

@@ -124,6 +124,31 @@ fn manager_without_election_starts_from_one_consistent_list() {
 }
 
 #[test]
+fn standby_that_cannot_catch_up_releases_its_lease_and_leads_later() {
+    with_cluster(|cluster| {
+        cluster.site("a", "10.0.0.1");
+        let timing = [2_000, 1_500, 50].map(Duration::from_millis);
+        let election = super::super::adapter::LeaderElection::new("lock").timing(timing[0], timing[1], timing[2]);
+        let options = ManagerOptions::new().leader_election(election).standby_on_lease_loss();
+        let (manager, seen) = cluster.manager(options.sync_timeout(Duration::from_secs(2)), false);
+        manager.factory().start();
+        until(|| manager.factory().lagging().is_empty());
+        cluster.inject(Fault::fail(429).method("GET").resource("configmaps").always());
+        let handle = manager.handle();
+        let run = background!(wait!(manager.run()));
+        until(|| handle.is_leader());
+        until(|| handle.leader().is_none());
+        assert!(handle.is_ready() && handle.is_healthy());
+        assert_eq!(seen.len(), 0);
+
+        cluster.served.with(|server, _| server.clear_faults());
+        until(|| seen.len() > 0);
+        handle.stop();
+        run.join().unwrap().unwrap();
+    });
+}
+
+#[test]
 fn replica_that_cannot_catch_up_releases_its_lease_and_says_why() {
     for sharded in [false, true] {
         with_cluster(|cluster| {

@@ -2,7 +2,9 @@
 
 mod by_type;
 mod departures;
+mod first_list;
 mod freshness;
+mod indexed_reads;
 mod members;
 mod namespaces;
 mod operator;

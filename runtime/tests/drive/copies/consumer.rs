@@ -7,7 +7,7 @@ use informer_core::rng::Rng;
 use informer_core::store::checkpoint::Saved;
 use informer_core::time::Duration;
 use informer_core::{DynamicObject, Key, Obj, Version};
-use informer_runtime::__private::{enqueuing_handler, with_filter};
+use informer_runtime::__private::{enqueuing_handler, mapping_handler, with_filter};
 use informer_runtime::informers::cache::lister::Lister;
 use informer_runtime::informers::events::acked::{Item, ItemOptions, ItemSource, NextItem};
 use informer_runtime::informers::events::{Events, filtered};
@@ -17,6 +17,9 @@ use informer_runtime::informers::workqueue::WorkQueue;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
+
+/// The name of the one key of [`Way::Mapped`].
+const EVERYTHING: &str = "everything";
 
 /// The version of each object by uid. With names as keys, a recreation would hide a lost deletion.
 pub(super) type Versions = BTreeMap<String, String>;
@@ -32,13 +35,37 @@ fn versions_by_key(pods: &[Obj<DynamicObject>]) -> Versions {
 
 /// What the user keeps outside the program, so it survives a restart.
 #[derive(Clone, Default)]
-struct Replica(Arc<Mutex<Versions>>);
+struct Replica {
+    versions: Arc<Mutex<Versions>>,
+    protected: Arc<Mutex<Protected>>,
+}
+
+/// The living objects that a consumer had at the last save. A cleanup by name would delete their data.
+#[derive(Default)]
+struct Protected {
+    objects: Vec<Obj<DynamicObject>>,
+    violation: Option<String>,
+}
+
+impl Protected {
+    fn check_deletion(&mut self, deleted: &Obj<DynamicObject>) {
+        let is_newer = |pod: &&Obj<DynamicObject>| {
+            pod.key() == deleted.key() && pod.uid() != deleted.uid() && deleted.version().is_before(&pod.version())
+        };
+        if let Some(newer) = self.objects.iter().find(is_newer) {
+            self.violation = Some(format!("has received the deletion of {deleted:?} after {newer:?}"));
+        }
+    }
+}
 
 impl Replica {
     fn replace(&self, old: Option<&Obj<DynamicObject>>, new: Option<&Obj<DynamicObject>>) {
-        let mut versions = self.0.lock().unwrap();
+        let mut versions = self.versions.lock().unwrap();
         if let Some(old) = old {
             versions.remove(&old.uid().to_string());
+            if new.is_none_or(|new| new.uid() != old.uid()) {
+                self.protected.lock().unwrap().check_deletion(old);
+            }
         }
         versions.extend(versions_of(new));
     }
@@ -49,7 +76,11 @@ impl Replica {
     }
 
     fn reconcile(&self, key: &Key, pods: &Lister<DynamicObject>) {
-        let mut versions = self.0.lock().unwrap();
+        let mut versions = self.versions.lock().unwrap();
+        if key.name() == EVERYTHING {
+            *versions = versions_by_key(&Vec::from_iter(pods.list().iter().cloned()));
+            return;
+        }
         match pods.get(key) {
             Some(pod) => versions.insert(key.to_string(), pod.version().to_string()),
             None => versions.remove(&key.to_string()),
@@ -63,6 +94,14 @@ enum Way {
     Events,
     Items,
     Queue,
+    /// `enqueue_mapped` with one key for all objects.
+    Mapped,
+}
+
+impl Way {
+    fn has_workers(self) -> bool {
+        matches!(self, Way::Queue | Way::Mapped)
+    }
 }
 
 /// A consumer's connection to the informer of one run.
@@ -90,7 +129,7 @@ pub(super) struct Consumer {
 impl Consumer {
     /// Each way to consume, with and without a filter, and with random options.
     pub(super) fn all(rng: &mut Rng) -> Vec<Consumer> {
-        let mut consumers = vec![Consumer::new(Way::Queue, false, rng)];
+        let mut consumers = vec![Consumer::new(Way::Queue, false, rng), Consumer::new(Way::Mapped, false, rng)];
         for way in [Way::Handler, Way::Events, Way::Items] {
             for is_filtered in [false, true] {
                 consumers.push(Consumer::new(way, is_filtered, rng));
@@ -155,6 +194,11 @@ impl Consumer {
             (Way::Queue, _) => {
                 let queue = WorkQueue::new();
                 let (registration, handler) = enqueuing_handler(informer, &queue);
+                (registration, Subscription::Queue { handler, queue, pods: informer.lister() })
+            }
+            (Way::Mapped, _) => {
+                let queue = WorkQueue::new();
+                let (registration, handler) = mapping_handler(informer, &queue, |_| [Key::new("", EVERYTHING)]);
                 (registration, Subscription::Queue { handler, queue, pods: informer.lister() })
             }
         };
@@ -228,34 +272,45 @@ impl Consumer {
     /// Excuses what a worker has read after the state was taken. Workers read the live cache, and no run reports the
     /// deletion of an object that was created after the last save.
     pub(super) fn forget_objects_after(&self, saved: &Saved<DynamicObject>) {
-        if matches!(self.way, Way::Queue) {
+        if self.way.has_workers() {
             let is_saved = |key: &str| saved.objects().iter().any(|pod| pod.key().as_str() == key);
             let is_newer = |version: &str| saved.version().is_before(&Version::new(version));
-            self.copy.0.lock().unwrap().retain(|key, version| is_saved(key) || !is_newer(version));
+            self.copy.versions.lock().unwrap().retain(|key, version| is_saved(key) || !is_newer(version));
         }
     }
 
-    /// Excuses a deleted object whose name a new object has. It is not saved if another consumer has finished with it.
+    /// Notes which of the saved objects the consumer has, among those with the `living` uids.
+    pub(super) fn protect(&self, saved: &Saved<DynamicObject>, living: &[String]) {
+        let copy = self.copy.versions.lock().unwrap();
+        let is_protected = |uid: String| copy.contains_key(&uid) && living.contains(&uid);
+        let objects = saved.objects().iter().filter(|pod| is_protected(pod.uid().to_string()));
+        self.copy.protected.lock().unwrap().objects = objects.cloned().collect();
+    }
+
+    /// Excuses a deleted object whose name a new object has.
     pub(super) fn forget_replaced_objects(&self, saved: &Saved<DynamicObject>) {
-        if !matches!(self.way, Way::Queue) {
+        if !self.way.has_workers() {
             let is_saved = |uid: &str| saved.objects().iter().any(|pod| pod.uid().to_string() == uid);
             let has_name = |uid: &str| saved.objects().iter().any(|pod| uid.starts_with(pod.key().name()));
-            self.copy.0.lock().unwrap().retain(|uid, _| is_saved(uid) || !has_name(uid));
+            self.copy.versions.lock().unwrap().retain(|uid, _| is_saved(uid) || !has_name(uid));
         }
     }
 
     /// Fails unless the copy has exactly those of the `cached` objects that pass the consumer's filter.
     pub(super) fn compare_with(&self, cached: &[Obj<DynamicObject>]) -> Result<(), String> {
+        if let Some(violation) = &self.copy.protected.lock().unwrap().violation {
+            return Err(format!("{self} {violation}"));
+        }
         if self.needs_restart {
             return Ok(());
         }
         let expected = match self.way {
-            Way::Queue => versions_by_key(cached),
+            Way::Queue | Way::Mapped => versions_by_key(cached),
             Way::Handler | Way::Events | Way::Items => {
                 versions_of(cached.iter().filter(|pod| !self.is_filtered || matches_filter(pod)))
             }
         };
-        let copy = self.copy.0.lock().unwrap();
+        let copy = self.copy.versions.lock().unwrap();
         if *copy == expected { Ok(()) } else { Err(format!("{self} has {copy:?}, but the cache has {expected:?}")) }
     }
 }

@@ -1,7 +1,7 @@
 //! One random history: its steps, its restarts and its checks.
 
 use super::consumer::{Consumer, versions_of};
-use super::server::{Server, is_undecodable};
+use super::server::{Pod, Server, is_undecodable};
 use crate::{TestDriver, factory, spec};
 use informer_core::DynamicObject;
 use informer_core::object::DecodeError;
@@ -202,11 +202,11 @@ impl History {
 
     fn restart(&mut self, saved: Saved<DynamicObject>) {
         self.steps.push(format!("the program stops, and has saved {:?}", saved.objects()));
+        let living: Vec<_> = self.server.pods().map(Pod::uid).collect();
         for consumer in &self.consumers {
             consumer.forget_objects_after(&saved);
-            if self.consumers.len() > 1 {
-                consumer.forget_replaced_objects(&saved);
-            }
+            consumer.forget_replaced_objects(&saved);
+            consumer.protect(&saved, &living);
         }
         self.run.has_outage = true;
         for _ in 0..self.rng.below(4) {

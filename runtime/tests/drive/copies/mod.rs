@@ -11,7 +11,8 @@
 //! cache must have no deleted object.
 //!
 //! A consumer can also panic on a deletion, or leave by a drop, a drain or the shutdown of its queue. Its copy must be
-//! right again after the next restart.
+//! right again after the next restart, unless a newer object had the name at the save. A consumer that has this newer
+//! object must never receive the older one's deletion.
 //!
 //! The runtime's own code runs on one thread and without sockets, so a seed always gives the same history.
 //! `MODEL_SEEDS=START..END` selects the histories. A failure prints the shortest one that failed.

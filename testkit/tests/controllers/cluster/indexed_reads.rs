@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 on_both_servers!(
     read_indexed_prunes_beside_an_unrelated_undecodable_object,
-    read_indexed_keeps_the_data_of_an_undecodable_object_after_a_restart,
+    read_indexed_keeps_the_child_of_an_undecodable_object_after_a_restart,
     read_matching_keeps_the_child_of_an_undecodable_object_after_a_restart,
 );
 
@@ -35,11 +35,10 @@ enum Mode {
     Off,
 }
 
-/// How the reconciler finds its routes, and what their children are.
+/// How the reconciler finds its routes.
 #[derive(Clone, Copy, PartialEq)]
 enum Program {
     Indexed,
-    IndexedWithData,
     Matching,
 }
 
@@ -50,9 +49,9 @@ fn operator(program: Program) -> Operator {
         let lister = routes.lister();
         let by_parent = routes.index("parent", |route| route.data.parent.clone());
         let services = services.only(|service| service.metadata().label("app") == Some("routes"));
-        let reconciler = services.manages_kind::<ServiceAccount>().reads(&routes).reconcile(move |service, cx| {
+        services.manages_kind::<ServiceAccount>().reads(&routes).reconcile(move |service, cx| {
             let routes = match program {
-                Program::Indexed | Program::IndexedWithData => cx.read_indexed(&by_parent, "parent")?,
+                Program::Indexed => cx.read_indexed(&by_parent, "parent")?,
                 Program::Matching => cx.read_matching(&lister, &"route".parse()?)?,
             };
             for route in routes.iter().filter(|route| route.data.mode == Mode::On) {
@@ -60,8 +59,7 @@ fn operator(program: Program) -> Operator {
                 cx.apply_child(&service, json!({"apiVersion": "v1", "kind": "ServiceAccount", "metadata": metadata}))?;
             }
             Ok(End::complete())
-        });
-        if program == Program::IndexedWithData { reconciler.holds_data::<ServiceAccount>() } else { reconciler }
+        })
     })
 }
 
@@ -91,8 +89,8 @@ fn read_indexed_prunes_beside_an_unrelated_undecodable_object(cluster: Cluster) 
     assert_eq!(run(&cluster, Program::Indexed), None);
 }
 
-fn read_indexed_keeps_the_data_of_an_undecodable_object_after_a_restart(cluster: Cluster) {
-    assert_child_survives_an_unknown_mode(&cluster, Program::IndexedWithData);
+fn read_indexed_keeps_the_child_of_an_undecodable_object_after_a_restart(cluster: Cluster) {
+    assert_child_survives_an_unknown_mode(&cluster, Program::Indexed);
 }
 
 fn read_matching_keeps_the_child_of_an_undecodable_object_after_a_restart(cluster: Cluster) {

@@ -28,7 +28,7 @@ fn create_target(site: &Site) {
 }
 
 #[test]
-fn only_ignores_a_stranger_and_cleans_up_a_parent_that_leaves() {
+fn only_ignores_a_stranger_and_prunes_a_parent_that_leaves() {
     let site = Site::simulated();
     let running = start(&site);
     site.create("stranger", json!({"out": true}));
@@ -40,7 +40,7 @@ fn only_ignores_a_stranger_and_cleans_up_a_parent_that_leaves() {
 
     site.edit("member", json!({"out": true}));
     assert_eq!(site.cluster.wait_idle(running.factory()).unwrap().problems, [""; 0]);
-    assert!(site.get("dbs", "member")["metadata"]["finalizers"].as_array().is_none_or(Vec::is_empty));
+    assert_eq!(site.get("dbs", "member")["metadata"]["finalizers"], json!([FINALIZER]));
     assert!(site.list("services").is_empty());
     assert_eq!(site.get("dbs", "stranger"), stranger);
 }

@@ -188,6 +188,7 @@ Plan for 1 parent: 1 to create, 1 to change, 1 to delete; 1 workload restarts.";
             "parent": object("", "App", "web"),
             "held": false,
             "paused": false,
+            "cleanupDeferred": false,
             "changes": [
                 plain_change(object("", "ConfigMap", "old"), "delete"),
                 {

@@ -143,32 +143,39 @@ macro_rules! __api_type {
                 self.client.execute(self.verbs.create(namespace, object)?)$(.$await)?
             }
 
-            /// Replaces an object, which must carry the `resourceVersion` that it replaces.
+            /// Writes the changes that you have made in `object`, which must carry the `resourceVersion` that you read.
             ///
-            /// Plain JSON, a `DynamicObject` and the types of `k8s-openapi` are sent as written. With any other type, the
-            /// client first reads the object, which needs the RBAC verb `get`, and keeps the stored fields that the type
-            /// lacks. A field that the type has can still be removed. The [timeout](Client::timeout) applies to each request.
+            /// The client first reads the stored object, which needs the RBAC verb `get`. The request differs from it only where
+            /// `object` differs from what its type reads of it. So a field that the type lacks stays, and a default that it
+            /// fills in is not written. The [timeout](Client::timeout) applies to each request.
+            ///
+            /// Plain JSON is sent as written, without a read. So is a `DynamicObject`, and a type of `k8s-openapi` if the read is
+            /// forbidden, unless a cache with a transform or saved state has that version of the object.
+            ///
+            /// Without a version, `object` replaces whatever is stored, if the kind allows that. The client tries up to five
+            /// times if another write comes between its read and its own.
             ///
             /// # Errors
             ///
             /// [`Error::is_conflict`] if the object has changed since that version. [`Error::is_not_sent`] if the update
             /// could erase a field:
             ///
-            /// - It edits or moves a list item that has a field which the type lacks.
-            /// - `object` has no version, and its type lacks a stored field.
+            /// - It edits or moves a list item that has a field which the type lacks, and no merge key such as `name`.
+            /// - `object` lacks or changes a value just as a cache with a transform or saved state does.
+            /// - `object` has no version, and is of your own type, which lacks a stored field.
             /// - The stored object does not fit the type.
             /// - `object` is [metadata-only](Object::is_metadata_only).
-            /// - `T` is declared with `projection!`, and `object` would be sent as written.
+            /// - `T` is declared with `projection!`, and `object` is not of your own type.
             #[doc(alias = "replace")]
             pub $($async)? fn update(
                 &self,
                 key: &Key<impl AsRef<str>>,
                 object: &(impl UpdateBody + ?Sized),
             ) -> Result<T, Error> {
-                self.replace(self.verbs.update(key.borrowed(), None, object)?, BodyType::of(object))$(.$await)?
+                self.replace(self.verbs.update(key.borrowed(), None, object)?, BodyType::of::<T, _>(object))$(.$await)?
             }
 
-            /// Replaces the status of an object. Like [`update`](Self::update), it keeps the fields that the type lacks.
+            /// Replaces the status of an object. Like [`update`](Self::update), it writes only your changes.
             ///
             /// # Errors
             ///
@@ -181,7 +188,7 @@ macro_rules! __api_type {
                 object: &(impl UpdateBody + ?Sized),
             ) -> Result<T, Error> {
                 let operation = self.verbs.update(key.borrowed(), Some("status"), object)?;
-                self.replace(operation, BodyType::of(object))$(.$await)?
+                self.replace(operation, BodyType::of::<T, _>(object))$(.$await)?
             }
 
             /// Creates or updates an object with server-side apply.
@@ -357,7 +364,7 @@ macro_rules! __api_type {
 
             /// Replaces a subresource, such as the `approval` of a CertificateSigningRequest.
             ///
-            /// Like [`update`](Self::update), it keeps the fields that the type of `body` lacks.
+            /// Like [`update`](Self::update), it writes only your changes.
             #[doc(alias = "replace_subresource")]
             pub $($async)? fn update_subresource<R: DeserializeOwned>(
                 &self,
@@ -366,7 +373,7 @@ macro_rules! __api_type {
                 body: &(impl UpdateBody + ?Sized),
             ) -> Result<R, Error> {
                 let operation = self.verbs.update::<T>(key.borrowed(), Some(subresource), body)?.json();
-                self.replace(operation, BodyType::of(body))$(.$await)?
+                self.replace(operation, BodyType::of::<T, _>(body))$(.$await)?
             }
 
             /// Patches a subresource, such as `status` or `resize`, in any patch format.
@@ -464,10 +471,15 @@ macro_rules! __api_type {
                 self.edit_finalizer(&mut FinalizerEdit::remove(&self.verbs, object, name))$(.$await)?
             }
 
-            $($async)? fn replace<R>(&self, mut update: Operation<R>, body_type: Option<BodyType>) -> Result<R, Error> {
-                if let Some(body_type) = body_type {
-                    let stored = self.client.execute(BodyType::read(update.request())?)$(.$await)?;
-                    update = body_type.complete(update, stored)?;
+            $($async)? fn replace<R>(&self, update: Operation<R>, body_type: BodyType) -> Result<R, Error> {
+                let mut guarded = GuardedUpdate::new(update.request(), body_type, &self.client.settings)?;
+                while let Some(read) = guarded.read()? {
+                    let stored = self.client.execute(read)$(.$await)?;
+                    let delay = match self.client.execute(guarded.write(&update, stored)?)$(.$await)? {
+                        Ok(written) => return Ok(written),
+                        Err(error) => guarded.retry_delay(&error).ok_or(error)?,
+                    };
+                    Client::sleep(delay)$(.$await)?;
                 }
                 self.client.execute(update)$(.$await)?
             }

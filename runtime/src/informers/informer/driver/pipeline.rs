@@ -23,7 +23,7 @@ use crate::informers::informer::machine::Machine;
 use crate::informers::informer::reclaim::Reclaimer;
 use crate::informers::informer::{InformerSpec, Inner};
 use informer_core::__private::decode::{
-    Filter, decode_as_parents, filter_mut, fresh_objects, keep_secret_values, value_bytes,
+    Filter, decode_as_parents, filter_mut, fresh_objects, index_undecodable, keep_secret_values, value_bytes,
 };
 use informer_core::__private::informer::Fed;
 use informer_core::__private::informer::{AnyMachine, ControlInput, changes_namespaces, left_out};
@@ -239,8 +239,9 @@ impl<T: Send + Sync + 'static> Pipeline<T> {
         if let Some(find_misfit) = self.inner.parent_probe.get() {
             decode_as_parents(&mut self.codec, *find_misfit);
         }
-        if self.inner.is_read.get().is_some() {
+        if let Some(find_misfit) = self.inner.read_probe.get() {
             keep_secret_values(&mut self.codec);
+            index_undecodable(&mut self.codec, *find_misfit);
         }
         job.hash_for(&self.codec);
         if self.distrusts_preloaded && !self.machine.untyped().has_synced() {
@@ -302,6 +303,7 @@ impl<T: Send + Sync + 'static> Pipeline<T> {
         inner.status.notify_store_changed();
         if is_list {
             inner.status.count_list(changes_namespaces(&committed));
+            inner.note_first_list_progress();
         }
 
         if may_be_reinstalled {

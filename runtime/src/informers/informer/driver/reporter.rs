@@ -7,7 +7,7 @@ use crate::base::observe::undecodable::{Entry, UndecodableLog};
 use crate::base::sync::Arc;
 use crate::base::sync::atomic::Ordering;
 use crate::informers::informer::{InformerState, Status};
-use informer_core::__private::informer::AnyMachine;
+use informer_core::__private::informer::{AnyMachine, is_headway};
 use informer_core::informer::Notice;
 use informer_core::reflector::Phase;
 use informer_core::wire::Request;
@@ -85,6 +85,7 @@ impl Reporter {
                 status.install_changes.fetch_add(1, Ordering::SeqCst);
                 handlers.install_changed();
             }
+            Notice::Progress(progress) if is_headway(progress) => state.note_first_list_progress(),
             Notice::Synced => {
                 status.synced.store(true, Ordering::Release);
                 status.freshness.notify();

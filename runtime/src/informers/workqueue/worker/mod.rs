@@ -93,14 +93,17 @@ impl<K: Clone + Eq + Hash + Debug> WorkItem<K> {
         self.queue.count_retry();
         let is_retried = self.end(AttemptEnd::Failed { backoff });
 
-        if let Failure::Panic(text) = &failure {
-            let description = catch(|| format!("{:?}: a worker has panicked: {text}", self.key));
-            self.queue.0.state.lock().last_panic = description.ok();
-        }
         let (verb, cause) = match &failure {
             Failure::Error(text) => ("failed", text),
             Failure::Panic(text) => ("panicked", text),
         };
+        if let Ok(key) = catch(|| format!("{:?}", self.key)) {
+            let mut state = self.queue.0.state.lock();
+            if matches!(failure, Failure::Panic(_)) {
+                state.last_panic = Some(format!("{key}: a worker has panicked: {cause}"));
+            }
+            state.errors.add(key, cause.clone());
+        }
         attempt_failed(&FailedAttempt { key: &self.key, number: failures.saturating_add(1), verb, cause, is_retried });
     }
 

@@ -12,6 +12,7 @@ use crate::informers::informer::{AnyCache, InformerHandle, InformerSpec};
 use crate::informers::workqueue::RateLimiter;
 use crate::operators::controller::caches::SourceCaches;
 use crate::operators::controller::every_replica::EveryReplica;
+use crate::operators::controller::first_pass::FirstPass;
 use crate::operators::controller::needs::{Declared, refuse_shard_without_sweep};
 use crate::operators::controller::related::Related;
 use crate::operators::controller::relists::Relists;
@@ -319,6 +320,7 @@ impl Settings {
             Relists::new(Arc::clone(factory.rollbacks())),
             operator.clone(),
             concurrency,
+            FirstPass::new(self.on_every_replica),
         );
         // Each shard has its own metrics, because a sum of counters would fall when a shard leaves.
         let name = match shard {

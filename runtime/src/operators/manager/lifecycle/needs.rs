@@ -33,8 +33,7 @@ impl ManagerCore {
     }
 
     /// The namespaces of the Leases through which replicas share the work, in an election or as shards.
-    #[cfg(feature = "main")]
-    pub(crate) fn lease_namespaces(&self) -> std::collections::BTreeSet<&str> {
+    pub fn lease_namespaces(&self) -> std::collections::BTreeSet<&str> {
         let election = self.handle.elector().map(|elector| elector.key().namespace());
         self.groups.iter().map(|group| group.key().namespace()).chain(election).collect()
     }

@@ -6,11 +6,14 @@
 //!    └── the work has returned ◄── the work is cancelled ◄───────┘
 //! ```
 //!
-//! The way back needs `standby_on_lease_loss`. Without it, or if the cancelled work does not return in time, the
+//! If the caches do not catch up in time, the replica releases the Lease, and stays out of the election for a while.
+//!
+//! Both ways back need `standby_on_lease_loss`. Without it, or if the cancelled work does not return in time, the
 //! manager aborts, which `shutdown` carries out. The core's `Term` makes these decisions.
 
 use super::ManagerCore;
 use crate::base::guard;
+use crate::base::observe::Observed;
 use crate::informers::informer::Round;
 use crate::operators::controller::Barrier;
 use crate::operators::manager::exit::ManagerError;
@@ -36,6 +39,15 @@ impl ManagerCore {
         if self.term.is_ending() {
             return self.finish_lost_term(now);
         }
+        if let Some(elector) = self.handle.elector()
+            && self.campaigns_again_at.is_some_and(|at| now >= at)
+        {
+            if !elector.has_ended() {
+                return TermProgress::Pending;
+            }
+            self.campaigns_again_at = None;
+            elector.campaign_again();
+        }
 
         // Readiness depends on a dry run of a Lease update, so that ends first. The elector notifies the manager then.
         let awaits_dry_run = || self.handle.elector().is_some_and(|elector| elector.is_checking_permission());
@@ -51,8 +63,7 @@ impl ManagerCore {
 
         // The barrier holds the controllers until the caches have caught up. The factory is then fresh.
         if let Err(behind) = barrier.poll(factory, limits) {
-            self.begin_drain(now, Err(ManagerError::CachesBehind(behind)));
-            return TermProgress::Stopping;
+            return self.give_up_term(now, ManagerError::CachesBehind(behind));
         }
 
         // Leader tasks also wait for slow caches that the controllers go on without, and for other tasks to start.
@@ -65,6 +76,23 @@ impl ManagerCore {
             return TermProgress::Pending;
         }
         self.start_tasks(RunWhen::Leader, now);
+        TermProgress::Settled
+    }
+
+    /// Ends a term whose work has never started. A replica that can be a standby goes on serving from its caches.
+    fn give_up_term(&mut self, now: Instant, error: ManagerError) -> TermProgress {
+        let factory = self.handle.factory();
+        let Some(elector) = self.handle.elector().filter(|_| factory.rejoins) else {
+            self.begin_drain(now, Err(error));
+            return TermProgress::Stopping;
+        };
+        let pause = elector.lease_duration();
+        elector.step_down();
+        factory.observe(&Observed::Ignored(&format!(
+            "this replica releases its Lease, and stays a standby for at least {pause:?}: {error}"
+        )));
+        self.barrier = None;
+        self.campaigns_again_at = Some(now + pause);
         TermProgress::Settled
     }
 

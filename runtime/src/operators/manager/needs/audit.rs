@@ -20,6 +20,8 @@ pub(crate) struct Audit {
     needs_at_start: OnceLock<Needs>,
     /// Without the names of objects.
     undeclared: Mutex<BTreeSet<Permission>>,
+    /// What informers that were requested after the start lack, once the test kit has taken it.
+    late_informers: Mutex<BTreeSet<Permission>>,
     logged: Mutex<BTreeSet<Forbidden>>,
     /// The declared requests that have got a 401 or 403, without the names of objects. The check takes them.
     pub(super) refused: Mutex<BTreeSet<Access>>,
@@ -101,12 +103,17 @@ impl Audit {
         _ = guard::call(|| tracing::warn!("{}", Escaped(&warning)));
     }
 
-    /// The undeclared requests since the last call. `current_needs` includes what was declared after the start.
-    pub(crate) fn take(&self, current_needs: impl FnOnce() -> Needs) -> Vec<Permission> {
-        let mut undeclared = Vec::from_iter(std::mem::take(&mut *self.undeclared.lock()));
-        if !undeclared.is_empty() {
-            let needs = current_needs();
-            undeclared.retain(|permission| !needs.covers(permission));
+    /// The undeclared requests since the last call. A declaration after the start does not count, because no printed role
+    /// has it. The requests of informers pass no hook, so `current_needs` has to show those.
+    pub(crate) fn take(&self, current_needs: impl FnOnce() -> Needs) -> BTreeSet<Permission> {
+        let mut undeclared = std::mem::take(&mut *self.undeclared.lock());
+        let Some(at_start) = self.needs_at_start.get() else { return undeclared };
+        for (permission, reason) in current_needs().permissions() {
+            let is_of_informer = matches!(&*permission.access.verb, "list" | "watch");
+            let is_missing = is_of_informer && reason.severity != Severity::Optional && !at_start.covers(permission);
+            if is_missing && self.late_informers.lock().insert(permission.clone()) {
+                undeclared.insert(permission.clone());
+            }
         }
         undeclared
     }

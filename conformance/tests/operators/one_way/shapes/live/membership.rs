@@ -8,7 +8,7 @@ fn members(dbs: Controller<Db>) -> Controller<Db> {
 
 #[test]
 #[ignore = "needs a live cluster"]
-fn leaving_parent_is_cleaned_up_and_pruned_except_for_its_data() {
+fn leaving_parent_is_pruned_except_for_its_data_and_keeps_its_finalizer() {
     let site = Site::live("leaving");
     let operator = site.operator().controller(|dbs| {
         let reconciler = members(dbs).when(generation_changed()).reconcile(|db, cx| async move {
@@ -30,8 +30,11 @@ fn leaving_parent_is_cleaned_up_and_pruned_except_for_its_data() {
     site.await_ready("leaver", "True Ready");
     site.settle(&running);
     site.annotate("dbs", "leaver", json!({"out": ""}));
-    until("the cleanup's report", || site.get("dbs", "leaver")["status"]["bucket"].is_null());
-    assert!(site.get("dbs", "leaver")["metadata"]["finalizers"].is_null());
+    until("the teardown", || site.get("services", "db").is_null());
+    site.settle(&running);
+    let finalizers = || site.get("dbs", "leaver")["metadata"]["finalizers"].take();
+    assert_eq!(finalizers(), json!(["example.com/bucket"]));
+    assert_eq!(site.get("dbs", "leaver")["status"]["bucket"], "b");
     assert_eq!(
         ["configmaps", "statefulsets", "services"].map(|it| site.get(it, "db").is_object()),
         [true, true, false]
@@ -42,16 +45,24 @@ fn leaving_parent_is_cleaned_up_and_pruned_except_for_its_data() {
     let plan = site.plan(&operator);
     assert!(plan.is_complete(), "{plan}");
     assert_eq!(site.get("dbs", "stranger")["metadata"]["managedFields"].as_array().unwrap().len(), 1);
-    assert_eq!([site.events("stranger"), site.events("leaver")].concat(), [""; 0]);
+    assert_eq!(site.events("stranger"), [""; 0]);
+    assert!(site.events("leaver").iter().all(|event| event.starts_with("CleanupDeferred: ")));
 
-    let _running = site.run(&operator);
+    let running = site.run(&operator);
     site.annotate("dbs", "leaver", json!({"out": null}));
     until("it to join again", || site.get("services", "db").is_object());
 
-    until("the report", || site.get("dbs", "leaver")["status"]["bucket"] == "b");
+    site.settle(&running);
     let replacement = json!({"metadata": {"annotations": {"out": ""}, "finalizers": null}});
     site.cluster.patch("dbs", &site.key("leaver"), &replacement).unwrap();
-    until("a cleanup without the finalizer", || site.get("dbs", "leaver")["status"]["bucket"].is_null());
+    until("the finalizer to return", || finalizers() == json!(["example.com/bucket"]));
+    site.settle(&running);
+    assert_eq!(site.get("dbs", "leaver")["status"]["bucket"], "b");
+
+    // An administrator can still skip the cleanup.
+    site.cluster.patch("dbs", &site.key("leaver"), &json!({"metadata": {"finalizers": null}})).unwrap();
+    site.settle(&running);
+    assert_eq!(finalizers(), Value::Null);
 }
 
 #[test]

@@ -1,4 +1,6 @@
-//! An update keeps the fields that the type of its body lacks.
+//! An update changes only what the program has changed.
+
+mod generated;
 
 use super::adapter::objects::LossyObjectMeta;
 use super::adapter::{Api, DeleteOptions, Metadata};
@@ -174,5 +176,83 @@ fn update_accepts_a_required_field_that_the_server_omits_at_zero() {
         let cordoned = Schedulable { metadata, spec: NodeSpec { unschedulable: true } };
         let updated = json!(block_on(nodes.update(&Key::new("", "a"), &cordoned)).unwrap());
         assert_eq!(updated["spec"], json!({"providerID": "cloud", "unschedulable": true}));
+    });
+}
+
+#[test]
+fn update_without_a_version_does_not_erase_a_field_that_is_added_after_its_read() {
+    on_single_thread(|| {
+        let reads = AtomicUsize::new(0);
+        let server = MockServer::start(false, move |request| {
+            if request.head.starts_with("GET ") {
+                let version = reads.fetch_add(1, Ordering::Relaxed) + 1;
+                let mut stored = json!({"metadata": {"name": "a", "resourceVersion": version.to_string()}});
+                if version == 3 {
+                    stored["binaryData"] = json!({"added": "AA=="});
+                }
+                return (200, stored);
+            }
+            let body: Value = serde_json::from_str(&request.body).unwrap();
+            match body["metadata"]["resourceVersion"].as_str() {
+                Some(_) => (409, json!({"kind": "Status", "code": 409, "reason": "Conflict"})),
+                None => (200, body),
+            }
+        });
+        let api = client_of(&server.url).api::<ConfigMap>();
+        let error = block_on(api.update(&Key::new("web", "a"), &ConfigMap::new("a", "1"))).unwrap_err();
+        assert!(error.is_not_sent() && error.to_string().contains("binaryData"), "{error}");
+        assert_eq!(server.requests().len(), 5);
+    });
+}
+
+#[test]
+fn update_of_a_custom_resource_without_a_version_is_still_rejected_by_the_server() {
+    #[derive(Deserialize, Serialize)]
+    struct Sized {
+        metadata: Metadata,
+        spec: Value,
+    }
+
+    on_single_thread(|| {
+        let served = serve();
+        let api = client(&served).api::<Widget>();
+        let body = Sized { metadata: Metadata { name: "a".into(), ..Metadata::default() }, spec: json!({"size": 1}) };
+        block_on(api.create("web", &body)).unwrap();
+        let error = block_on(api.update(&Key::new("web", "a"), &body)).unwrap_err();
+        assert!(!error.is_not_sent() && error.to_string().contains("resourceVersion"), "{error}");
+    });
+}
+
+#[test]
+fn update_keeps_what_the_decode_function_of_the_type_drops() {
+    #[derive(Deserialize, Serialize)]
+    struct Stripped(ConfigMap);
+
+    impl Object for Stripped {
+        type Meta = LossyObjectMeta;
+
+        fn resource() -> Resource {
+            ConfigMap::resource()
+        }
+
+        fn metadata(&self) -> &LossyObjectMeta {
+            &self.0.metadata
+        }
+
+        fn decode(json: &[u8], resource: &Resource) -> Result<Self, informer_core::object::DecodeError> {
+            Ok(Stripped(ConfigMap { data: Default::default(), ..ConfigMap::decode(json, resource)? }))
+        }
+    }
+
+    on_single_thread(|| {
+        let served = serve();
+        put(&served, "web/a", "1");
+        let key = Key::new("web", "a");
+        let api = client(&served).api::<Stripped>();
+        let mut map = block_on(api.get(&key)).unwrap();
+        map.0.metadata.labels.insert("edited", "true");
+        let updated = block_on(client(&served).api::<Stripped>().update(&key, &map)).unwrap();
+        assert_eq!(updated.0.metadata.labels.get("edited"), Some("true"));
+        assert_eq!(block_on(client(&served).api::<ConfigMap>().get(&key)).unwrap().text(), "1");
     });
 }

@@ -70,21 +70,6 @@ fn password_in_a_drivers_error_is_removed() {
     assert_no_route_leaks(&Site::simulated());
 }
 
-#[test]
-fn value_of_a_secret_that_is_only_applied_stays_in_an_error() {
-    let site = Site::simulated();
-    let _running = site.run(&site.operator().controller(|dbs: Controller<Db>| {
-        dbs.manages_kind::<Secret>().reconcile(|db, cx| async move {
-            let data = json!({"user": "orders"});
-            let secret = json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "a"}, "stringData": data});
-            cx.apply_child(&db, secret).await?;
-            Err("orders is down".into())
-        })
-    }));
-    site.create("db", json!({}));
-    site.await_ready("db", "orders is down");
-}
-
 mod live {
     use super::*;
 

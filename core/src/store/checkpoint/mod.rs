@@ -518,13 +518,13 @@ mod tests {
 
     #[test]
     fn earlier_objects_come_first_and_round_trip() {
-        let deleted = Obj::new(Key::new("web", "b"), Uid::new("deleted"), Version::new("3"), 3);
+        let deleted = Obj::new(Key::new("web", "c"), Uid::new("deleted"), Version::new("3"), 3);
         let saved = saved().with_earlier(Vec::from([deleted]));
         let mut lines: Vec<String> = saved.lines(|value| Ok(value.to_string())).collect::<Result<_, _>>().unwrap();
         assert!(lines[0].ends_with(r#""objects":3,"earlier":1}"#), "{}", lines[0]);
 
         let mut again = read("numbers", &lines).unwrap();
-        assert_eq!(format!("{:?} {:?}", again.take_earlier(), again.objects()), "[web/b@3] [web/a@7, web/b@8]");
+        assert_eq!(format!("{:?} {:?}", again.take_earlier(), again.objects()), "[web/c@3] [web/a@7, web/b@8]");
 
         // A reader that does not know the field must end with the cached objects.
         lines[0] = lines[0].replace("earlier", "unknown");

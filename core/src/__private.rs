@@ -232,9 +232,10 @@ pub mod status {
     pub use crate::operator::status::{StatusReport, complete_definition, status_manager};
 }
 
-/// The versions of a CRD.
+/// The versions of a CRD, and what their schemas prune.
 #[cfg(feature = "operator")]
 pub mod versions {
+    pub use crate::operator::pruning::{IMPLICIT_MEMBERS, Member, Place};
     pub use crate::operator::unconverted::check_unconverted_versions;
 }
 

@@ -12,8 +12,8 @@
 //! ```
 
 use crate::path::Path;
-use crate::round_trips::IMPLICIT_MEMBERS;
 use crate::storage::{member_schema, pruned, with_defaults};
+use informer_core::__private::versions::IMPLICIT_MEMBERS;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 

@@ -4,12 +4,10 @@ use crate::conversion::{Definition, TypeName, Version};
 use crate::violations::{Violation, check_converted_metadata, violations};
 use crate::{BoxError, Webhooks};
 use informer_core::__private::number::canonical;
+use informer_core::__private::versions::{Member, Place};
 use serde::Serialize;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
-
-/// The members that the server keeps without a schema, in an object and in one that is embedded.
-pub(crate) const IMPLICIT_MEMBERS: [&str; 3] = ["apiVersion", "kind", "metadata"];
 
 impl Webhooks {
     /// Converts each example to every other version of `crd` and back, for a test. An example is a whole object in any version.
@@ -32,7 +30,7 @@ impl Webhooks {
         if versions.len() < 2 || examples.is_empty() {
             return Err("check_round_trips needs a CRD with two or more versions, and an example".into());
         }
-        let fields = Vec::from_iter(versions.iter().map(|version| declared_fields(version.schema, "")));
+        let fields = Vec::from_iter(versions.iter().map(|version| declared_fields(Place::root(version.schema), "")));
         for (version, own_fields) in versions.iter().zip(&fields) {
             let mut covered = BTreeSet::new();
             for (number, example) in (1..).zip(&examples) {
@@ -80,7 +78,7 @@ impl Webhooks {
     fn round_trip(&self, example: &Value, via: &Version<'_>, covered: &mut BTreeSet<String>) -> Result<(), BoxError> {
         let own_version = TypeName::of(example).version;
         let converted = self.convert_as_server(example, via.name)?;
-        if let Some(field) = find_dropped(&converted, via.schema, "", covered) {
+        if let Some(field) = find_dropped(&converted, Place::root(via.schema), "", covered) {
             return Err(format!("{field} is lost, because the schema of {} lacks it", via.name).into());
         }
         let returned = self.convert_as_server(&converted, &own_version)?;
@@ -102,40 +100,38 @@ impl Webhooks {
 }
 
 /// The paths of the fields of a schema, as in `spec.ports[].name`.
-fn declared_fields(schema: &Value, path: &str) -> BTreeSet<String> {
+fn declared_fields(place: Place<'_>, path: &str) -> BTreeSet<String> {
     let mut fields = BTreeSet::new();
-    for (name, member) in schema["properties"].as_object().into_iter().flatten() {
-        if !is_implicit(schema, path, name) {
+    for name in place.schema["properties"].as_object().into_iter().flat_map(|properties| properties.keys()) {
+        if let Member::Property(member) = place.member(name) {
             fields.extend(declared_fields(member, &join(path, name)));
             fields.insert(join(path, name));
         }
     }
-    for element in [&schema["items"], &schema["additionalProperties"]].into_iter().filter(|it| it.is_object()) {
-        fields.extend(declared_fields(element, &format!("{path}[]")));
+    if let Member::Entry(entry) = place.member("*") {
+        fields.extend(declared_fields(entry, &format!("{path}[]")));
+    }
+    if place.schema["items"].is_object() {
+        fields.extend(declared_fields(place.items(), &format!("{path}[]")));
     }
     fields
 }
 
 /// The first field that the server would prune. Those before it are added to `kept`.
-fn find_dropped(value: &Value, schema: &Value, path: &str, kept: &mut BTreeSet<String>) -> Option<String> {
-    if let Some(elements) = value.as_array().filter(|_| schema["items"].is_object()) {
-        return elements.iter().find_map(|element| find_dropped(element, &schema["items"], &format!("{path}[]"), kept));
+fn find_dropped(value: &Value, place: Place<'_>, path: &str, kept: &mut BTreeSet<String>) -> Option<String> {
+    if let Some(items) = value.as_array() {
+        return items.iter().find_map(|item| find_dropped(item, place.items(), &format!("{path}[]"), kept));
     }
-    let mut members = value.as_object()?.iter().filter(|(name, it)| !it.is_null() && !is_implicit(schema, path, name));
-    members.find_map(|(name, member)| {
-        if let Some(declared) = schema["properties"].get(name) {
+    let mut members = value.as_object()?.iter().filter(|(_, member)| !member.is_null());
+    members.find_map(|(name, member)| match place.member(name) {
+        Member::Property(place) => {
             kept.insert(join(path, name));
-            find_dropped(member, declared, &join(path, name), kept)
-        } else if let Some(entry) = schema.get("additionalProperties") {
-            find_dropped(member, entry, &format!("{path}[]"), kept)
-        } else {
-            (schema["x-kubernetes-preserve-unknown-fields"] != true).then(|| join(path, name))
+            find_dropped(member, place, &join(path, name), kept)
         }
+        Member::Entry(place) => find_dropped(member, place, &format!("{path}[]"), kept),
+        Member::Kept => None,
+        Member::Pruned => Some(join(path, name)),
     })
-}
-
-fn is_implicit(schema: &Value, path: &str, name: &str) -> bool {
-    (path.is_empty() || schema["x-kubernetes-embedded-resource"] == true) && IMPLICIT_MEMBERS.contains(&name)
 }
 
 pub(crate) fn join(path: &str, name: &str) -> String {

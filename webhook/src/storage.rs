@@ -1,12 +1,12 @@
 //! What the API server does to an object between storing it and converting it for a reader: it prunes the fields that
 //! the storage version's schema lacks, and adds that schema's defaults.
 
-use crate::round_trips::IMPLICIT_MEMBERS;
+use informer_core::__private::versions::Place;
 use serde_json::Value;
 
 /// `object` without the fields that `schema` lacks. Without a schema, nothing changes.
 pub(crate) fn pruned(mut object: Value, schema: &Value) -> Value {
-    prune(&mut object, schema, Keep::ImplicitMembers);
+    prune(&mut object, Place::root(schema));
     object
 }
 
@@ -25,34 +25,16 @@ pub(crate) fn with_status_defaults(mut object: Value, schema: &Value) -> Value {
     object
 }
 
-/// What a value keeps because of its place, besides what its own schema says.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Keep {
-    NothingElse,
-    /// It is the whole object.
-    ImplicitMembers,
-    /// It is an item of a list that preserves unknown fields.
-    UnknownMembers,
-}
-
-fn prune(value: &mut Value, schema: &Value, keep: Keep) {
-    if !schema.is_object() {
-        return;
-    }
-    let keeps_unknown = keep == Keep::UnknownMembers || schema["x-kubernetes-preserve-unknown-fields"] == true;
-    let keeps_implicit = keep == Keep::ImplicitMembers || schema["x-kubernetes-embedded-resource"] == true;
+fn prune(value: &mut Value, place: Place<'_>) {
     for item in value.as_array_mut().into_iter().flatten() {
-        prune(item, &schema["items"], if keeps_unknown { Keep::UnknownMembers } else { Keep::NothingElse });
+        prune(item, place.items());
     }
 
     let Some(members) = value.as_object_mut() else { return };
     members.retain(|name, member| {
-        if keeps_implicit && IMPLICIT_MEMBERS.contains(&name.as_str()) {
-            return true;
-        }
-        let Some(declared) = member_schema(schema, name) else { return keeps_unknown };
-        prune(member, declared, Keep::NothingElse);
-        !is_forbidden_null(member, declared) || !declared["default"].is_null()
+        let Some(place) = place.member(name).place() else { return false };
+        prune(member, place);
+        !is_forbidden_null(member, place.schema) || !place.schema["default"].is_null()
     });
 }
 

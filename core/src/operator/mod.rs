@@ -13,6 +13,7 @@ pub(crate) mod needs;
 mod openapi;
 pub(crate) mod plan;
 pub(crate) mod pods;
+pub(crate) mod pruning;
 pub(crate) mod readiness;
 pub(crate) mod ready_notes;
 mod releases;

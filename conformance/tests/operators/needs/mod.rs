@@ -1,6 +1,7 @@
 //! What an operator needs from its cluster: its manifests, its checks, undeclared requests and dropped status fields.
 
 mod arguments;
+mod crds;
 mod declared;
 mod dropped;
 mod live;
@@ -15,6 +16,8 @@ use informer_tokio::{CheckReport, ManagerHandle};
 use k8s_openapi::api::apps::v1::Deployment;
 use k8s_openapi::api::core::v1::{ConfigMap, Pod};
 use serde_json::{Value, json};
+use std::io::Write;
+use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, LazyLock};
 use test_support::{eventually, recording};
@@ -122,6 +125,18 @@ fn manifests(operator: &impl AnyOperator, options: &ManifestOptions) -> String {
 
 fn parse(yaml: &str) -> Vec<Value> {
     yaml.split("---\n").skip(1).map(|document| serde_saphyr::from_str(document).unwrap()).collect()
+}
+
+/// Runs kubectl as the administrator. `command` is split at its spaces. After a failure it returns standard error.
+fn run_kubectl(cluster: &Cluster, command: &str, input: &str) -> Result<String, String> {
+    let mut kubectl = Command::new("kubectl");
+    kubectl.arg("--kubeconfig").arg(cluster.kubeconfig().unwrap()).args(command.split(' '));
+    kubectl.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+    let mut child = kubectl.spawn().expect("kubectl is not in PATH");
+    child.stdin.take().unwrap().write_all(input.as_bytes()).unwrap();
+    let output = child.wait_with_output().unwrap();
+    let [stdout, stderr] = [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).unwrap());
+    if output.status.success() { Ok(stdout) } else { Err(stderr) }
 }
 
 fn check(operator: &Operator, config: &Config) -> CheckReport {

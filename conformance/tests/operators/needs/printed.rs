@@ -38,7 +38,7 @@ fn crds_are_annotated_in_both_commands_and_only_manifests_with_them_has_their_po
     assert!(objects[..6].iter().all(|object| object["metadata"]["annotations"] == annotations), "{objects:?}");
     for (policy, crd) in [(&objects[2], "sites.first.example.com"), (&objects[4], "sites.second.example.com")] {
         assert_eq!(policy["metadata"]["name"], format!("protect.{crd}"));
-        assert_eq!(policy["spec"]["matchConstraints"]["resourceRules"][0]["resourceNames"], json!([crd]));
+        assert_eq!(policy["spec"]["matchConditions"][0]["expression"], format!("oldObject.metadata.name == '{crd}'"));
     }
     let without = manifests(&operator, &ManifestOptions { omits_definitions: true, ..in_namespace("ops") });
     assert_eq!(parse(&without), objects[6..]);

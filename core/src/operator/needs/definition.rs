@@ -6,14 +6,12 @@
 use super::KindUse;
 use crate::object::number::canonical;
 use crate::operator::json::{items, members, text};
+use crate::operator::pruning::Place;
 use crate::operator::{openapi, releases};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use serde_json::Value;
-
-/// The server keeps these members of a resource whatever the schema says, and publishes its own schema for them.
-const IMPLICIT: [&str; 3] = ["apiVersion", "kind", "metadata"];
 
 /// Precedes the operator's name and version in a schema's description. The server does not publish a CRD's annotations.
 pub const RELEASE_PREFIX: &str = "Defined by the operator ";
@@ -112,17 +110,18 @@ impl<'a> ExpectedVersion<'a> {
             openapi::schema_of(document, text(&self.spec["group"]), Some(text(&self.version["name"])), kind)?;
         let mut lacking = Vec::new();
         let expected = &self.version["schema"]["openAPIV3Schema"];
-        compare(expected, &installed, "", &mut lacking);
+        compare(expected, Place::root(&installed), "", &mut lacking);
         lacking.sort();
         let later = release(&installed).filter(|(operator, version)| {
-            release(expected).is_some_and(|(name, own)| name == *operator && releases::is_older(own, version))
+            release(expected).is_some_and(|(name, own)| name == *operator && releases::is_lower_release(own, version))
         });
         Some(Differences { lacking, later_release: later.map(|(_, version)| version.into()) })
     }
 }
 
 /// Adds what `installed` lacks at `path` and below. The parser has limited its depth.
-fn compare(expected: &Value, installed: &Value, path: &str, lacking: &mut Vec<String>) {
+fn compare(expected: &Value, place: Place<'_>, path: &str, lacking: &mut Vec<String>) {
+    let installed = place.schema;
     let wanted = text(&expected["type"]);
     let actual = text(&installed["type"]);
     let accepts_type = match (wanted, actual) {
@@ -148,35 +147,31 @@ fn compare(expected: &Value, installed: &Value, path: &str, lacking: &mut Vec<St
         }
     }
     if expected["items"].is_object() && installed["items"].is_object() {
-        compare(&expected["items"], &installed["items"], &format!("{path}[*]"), lacking);
+        compare(&expected["items"], place.items(), &format!("{path}[*]"), lacking);
     }
-    compare_members(expected, installed, path, lacking);
+    compare_members(expected, place, path, lacking);
 }
 
-fn compare_members(expected: &Value, installed: &Value, path: &str, lacking: &mut Vec<String>) {
-    let below = |name: &str| if path.is_empty() { name.into() } else { format!("{path}.{name}") };
-    let keeps_unknown = |schema: &Value| {
-        schema["x-kubernetes-preserve-unknown-fields"] == true || schema["additionalProperties"] == true
-    };
-    let is_resource = path.is_empty() || installed["x-kubernetes-embedded-resource"] == true;
-    let any_member = &installed["additionalProperties"];
-    for (name, schema) in members(&expected["properties"]) {
-        let counterpart = [&installed["properties"][name], any_member].into_iter().find(|schema| schema.is_object());
-        match counterpart {
-            _ if is_resource && IMPLICIT.contains(&name.as_str()) => {}
-            Some(counterpart) => compare(schema, counterpart, &below(name), lacking),
-            None if keeps_unknown(installed) => {}
-            None => lacking.push(format!("the field {}", below(name))),
+fn compare_members(expected: &Value, place: Place<'_>, path: &str, lacking: &mut Vec<String>) {
+    let installed = place.schema;
+    let mut compare_member = |name: &str, schema: &Value| {
+        let path = if path.is_empty() { name.into() } else { format!("{path}.{name}") };
+        let counterpart = place.member(name).place();
+        // With `additionalProperties: false`, the server refuses the member instead of pruning it.
+        match counterpart.filter(|counterpart| *counterpart.schema != false) {
+            Some(counterpart) => compare(schema, counterpart, &path, lacking),
+            None => lacking.push(format!("the field {path}")),
         }
+    };
+    for (name, schema) in members(&expected["properties"]) {
+        compare_member(name, schema);
     }
-    let is_map = expected["additionalProperties"].is_object();
+
+    let entries = &expected["additionalProperties"];
+    let is_open = expected["x-kubernetes-preserve-unknown-fields"] == true || *entries == true;
     // An installed object with properties may be that of a newer release, which has given a free-form field a schema.
     let is_emptied = installed["type"] == "object" && members(&installed["properties"]).next().is_none();
-    if any_member.is_object() {
-        if is_map {
-            compare(&expected["additionalProperties"], any_member, &below("*"), lacking);
-        }
-    } else if !keeps_unknown(installed) && (is_map || (keeps_unknown(expected) && is_emptied)) {
-        lacking.push(format!("the field {}", below("*")));
+    if entries.is_object() || is_open && is_emptied && installed["additionalProperties"].is_null() {
+        compare_member("*", entries);
     }
 }

@@ -295,6 +295,14 @@ fn schema_lacks_fields_types_and_enum_values_but_may_have_more() {
     assert_eq!(lacking(&new, &free), [""; 0]);
     assert_eq!(lacking(&free, &new), [""; 0]);
     assert_eq!(lacking(&free, &json!({"type": "object"})), ["the field spec.*"]);
+
+    let entries = |allowed: bool| json!({"type": "object", "additionalProperties": allowed});
+    let nested = object(json!({"size": {"type": "integer"}, "tls": object(json!({"key": {}}))}));
+    assert_eq!(lacking(&nested, &entries(true)), ["the field spec.tls.key"]);
+    assert_eq!(lacking(&nested, &entries(false)), ["the field spec.size", "the field spec.tls"]);
+    for schema in [entries(true), entries(false), free] {
+        assert_eq!(lacking(&schema, &schema), [""; 0]);
+    }
 }
 
 #[test]

@@ -13,9 +13,7 @@ mod sharing;
 use super::*;
 use crate::one_way::{condition, log};
 use informer_testkit::PodState;
-use std::io::Write;
 use std::path::PathBuf;
-use std::process::{Command, Stdio};
 
 static CLUSTER: LazyLock<Cluster> = LazyLock::new(|| {
     let cluster = Cluster::real().unwrap();
@@ -36,14 +34,7 @@ fn kubectl(command: &str, input: &str) -> String {
 
 /// Like [`kubectl`]. After a failure it returns standard error.
 fn try_kubectl(command: &str, input: &str) -> Result<String, String> {
-    let mut kubectl = Command::new("kubectl");
-    kubectl.arg("--kubeconfig").arg(CLUSTER.kubeconfig().unwrap()).args(command.split(' '));
-    kubectl.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
-    let mut child = kubectl.spawn().expect("kubectl is not in PATH");
-    child.stdin.take().unwrap().write_all(input.as_bytes()).unwrap();
-    let output = child.wait_with_output().unwrap();
-    let [stdout, stderr] = [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).unwrap());
-    if output.status.success() { Ok(stdout) } else { Err(stderr) }
+    run_kubectl(&CLUSTER, command, input)
 }
 
 #[track_caller]

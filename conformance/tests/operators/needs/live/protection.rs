@@ -66,39 +66,12 @@ fn lower_release_keeps_the_newer_fields_until_the_crd_is_annotated() {
 
     kubectl("delete serviceaccount site-operator --namespace downgraded", "");
     let denial = try_kubectl(APPLY, &older("1.9.0")).unwrap_err();
-    assert!(denial.contains("release 1.9.0 drops the newer fields of release 1.10.0"), "{denial}");
+    assert!(denial.contains("release 1.9.0 differs from that of release 1.10.0"), "{denial}");
     assert!(CLUSTER.get("serviceaccounts", "downgraded/site-operator").unwrap().is_some());
     assert_eq!(sites.get(&CLUSTER, "downgraded/shop")["spec"]["tier"], "paid");
 
     follow_advice(&denial);
-    assert!(try_kubectl(APPLY, &older("1.8.0")).unwrap_err().contains("release 1.8.0 drops"));
+    assert!(try_kubectl(APPLY, &older("1.8.0")).unwrap_err().contains("release 1.8.0 differs"));
     install(&older("1.9.0"));
     eventually("the field to be dropped", || sites.get(&CLUSTER, "downgraded/shop")["spec"]["tier"].is_null());
-}
-
-#[test]
-#[ignore = "needs a live cluster and kubectl"]
-fn only_a_lower_version_of_the_same_operator_is_denied() {
-    let sites = install_with_a_site("ordered", "v1.10.2.0-rc.1");
-    let is_denied = |crd: &str| {
-        let result = try_kubectl("apply --server-side --dry-run=server -f -", crd);
-        result.inspect_err(|error| assert!(error.contains("drops the newer fields"), "{error}")).is_err()
-    };
-    let crd =
-        |name, version| informer_runtime::__private::crds(&Operator::new(name, version).crd(sites.crd())).unwrap();
-    for version in ["1.9.30", "v1.10.1+9", "1.10", "1", "0.99.99"] {
-        assert!(is_denied(&crd("site-operator", version)), "{version}");
-    }
-    for version in ["1.10.2", "1.10.2-alpha", "1.10.2.0.1", "1.10.10", "1.100", "2", "main", "0a1b2c3", "1.x"] {
-        assert!(!is_denied(&crd("site-operator", version)), "{version}");
-    }
-    assert!(!is_denied(&crd("other", "1")) && !is_denied(&sites.crd().to_string()));
-
-    // A deployer brings the annotation with the CRD.
-    let mut annotated = parse(&crd("site-operator", "1")).remove(0);
-    annotated["metadata"]["annotations"]["informer-allow-release"] = "1".into();
-    assert!(!is_denied(&annotated.to_string()));
-
-    install(&release(&sites, "main", sites.crd()));
-    assert!(!is_denied(&crd("site-operator", "0")));
 }

@@ -16,6 +16,7 @@ mod conversion;
 mod convertible;
 mod expiry;
 mod extension;
+mod features;
 mod field_errors;
 mod losses;
 mod manifests;
@@ -37,6 +38,7 @@ mod size;
 mod storage;
 #[cfg(feature = "testkit")]
 mod testkit;
+mod traces;
 mod unknown_fields;
 mod violations;
 mod webhooks;

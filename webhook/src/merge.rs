@@ -5,7 +5,8 @@
 
 use crate::pairing::{Source, origins, sources};
 use crate::path::Path;
-use crate::probe::Probe;
+use crate::probe::{ListTypes, Probe};
+use crate::traces::Traces;
 use crate::unknown_fields::{Decoded, EditedList};
 use informer_core::__private::number::parse_value;
 use serde::Deserialize;
@@ -29,6 +30,7 @@ enum Caution {
 /// One attempt at a merge.
 struct Merger<'a> {
     caution: Caution,
+    list_types: &'a ListTypes<'a>,
     /// The new `null` members that are written. The others are taken for a `None` without `skip_serializing_if`.
     data_nulls: BTreeSet<Path>,
     findings: Findings<'a>,
@@ -72,9 +74,10 @@ pub(crate) fn merge(
     read: &dyn Fn(&RawValue) -> Option<Value>,
 ) -> Result<Merged> {
     let probe = Probe(read);
+    let list_types = ListTypes::new(&probe, before);
     let is_faithful = |object: &RawValue| probe.meaning(object) == probe.meaning(after);
     let run = |caution, data_nulls| -> Result<_> {
-        let mut merger = Merger { caution, data_nulls, findings: Findings::default() };
+        let mut merger = Merger { caution, list_types: &list_types, data_nulls, findings: Findings::default() };
         let object = merger.values(&Path::default(), Some(sent), Some(before), after)?;
         Ok((object, merger.findings))
     };
@@ -190,6 +193,7 @@ impl<'a> Merger<'a> {
         before: &[&'a RawValue],
         after: &[&'a RawValue],
     ) -> Result<Box<RawValue>> {
+        let is_ordered = || self.list_types.is_ordered(path);
         let path = &path.items();
         // Appending, the most common change, needs no pairing.
         let unchanged = before.iter().zip(after).take_while(|(old, new)| old.get() == new.get()).count();
@@ -200,8 +204,9 @@ impl<'a> Merger<'a> {
             );
         }
         let sources = sources(before, sent);
-        let origins = origins(after, before);
-        let list = EditedList { path, sent, before, after, sources: &sources, origins: &origins };
+        let traces = Traces::new(after, before);
+        let origins = origins(after, before, &traces, is_ordered);
+        let list = EditedList { path, sent, before, after, sources: &sources, origins: &origins, traces: &traces };
         self.findings.fields_at_risk.extend(list.fields_at_risk());
 
         let sources = sources.partners;

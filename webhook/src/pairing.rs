@@ -15,29 +15,20 @@
 //!
 //! `merge` follows both results back, from `after[2]` to `before[1]` to `sent[0]`, and writes only the port of `web`.
 //!
-//! Both functions pair the equal items first, and then the most similar of the rest. Items have no identity, so the
-//! second step is a guess. Where two partners fit equally well, positions decide, and the result has a `Tie`.
+//! Both functions pair the equal items first, and the most similar of the rest last. Items have no identity, so that
+//! step is a guess. Where two partners fit equally well, positions decide, and the result has a `Tie`. In between,
+//! `origins` pairs the items that were edited in place.
 //! `unknown_fields` lets no field rest on a guess, so it refuses this example: the rules with a `note` have moved.
 //!
 //! In this file, `item` is a position in the later list, and `old` one in the earlier list.
 
-use informer_core::__private::number::parse_value;
+use crate::features::{Feature, Features, count, features, nearest_holders, parse};
+use crate::traces::Traces;
 use serde_json::Value;
 use serde_json::value::RawValue;
 use std::cmp::Reverse;
-use std::collections::{BTreeSet, HashMap, HashSet};
-use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
-
-/// The changed items of a list share this many comparisons. A request can have 100,000 items, and comparing each with
-/// every other would outlast its timeout. Up to 1,024 changed items still get `MAX_CANDIDATES` each.
-const COMPARISONS: usize = 1 << 16;
-
-/// However long the list is, an item gets a candidate on each side of its position, since it can have moved either way.
-const MIN_CANDIDATES: usize = 2;
-
-/// A comparison takes time in proportion to the item's size, so a short list of large items needs a bound too. The
-/// candidates with the rarest values come first, so those beyond the bound are the least likely.
-const MAX_CANDIDATES: usize = 64;
+use std::collections::{HashMap, HashSet};
+use std::hash::Hash;
 
 /// The partner of each item of the later list, and the pairs that would have fitted as well.
 pub(crate) struct Pairing<P> {
@@ -58,21 +49,6 @@ pub(crate) struct Source {
     /// False if a different typed item could have come from it.
     pub(crate) is_certain: bool,
 }
-
-/// One value inside an item, hashed with its path. Items are similar if they share features.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-struct Feature {
-    /// The hash of `ports[] = 80`. It ignores the positions in nested lists, which may be sets.
-    unplaced: u64,
-    /// The hash of `ports[2] = 80`.
-    placed: u64,
-}
-
-/// The path of an item itself.
-const ROOT: Feature = Feature { unplaced: 0, placed: 0 };
-
-/// The features of one item, sorted.
-type Features = Vec<Feature>;
 
 /// The pairs that have been found so far.
 struct Pairs {
@@ -102,6 +78,7 @@ struct Similarity {
 
 /// How the members of an object differ from those of an earlier object.
 struct Edit {
+    /// Equal, or a string that has only got a prefix or a suffix.
     kept: usize,
     added: usize,
     /// Changed or removed.
@@ -150,7 +127,14 @@ fn keep_decoded_values(typed: &mut [Features], sent: &mut [Features]) {
 }
 
 /// Finds the position in `before` of each item that a mutator has left. A new item has none.
-pub(crate) fn origins(after: &[&RawValue], before: &[&RawValue]) -> Pairing<usize> {
+///
+/// `is_ordered` is false for a set, whose items can move with any edit.
+pub(crate) fn origins(
+    after: &[&RawValue],
+    before: &[&RawValue],
+    traces: &Traces,
+    is_ordered: impl Fn() -> bool,
+) -> Pairing<usize> {
     // One serializer has written both lists, so an unchanged item has the same text.
     let mut pairs = Pairs::of_equal(&texts(after), &texts(before));
 
@@ -170,47 +154,20 @@ pub(crate) fn origins(after: &[&RawValue], before: &[&RawValue]) -> Pairing<usiz
             return values[item]["name"] == *name;
         }
         let Some(edit) = Edit::between(&old_values[old], &values[item]) else { return item == old };
-        let is_in_place = item == old || anchors[item] == old_anchors[old];
-        if is_in_place {
-            return edit.is_small();
-        }
-
-        // An item that has both changed and moved needs more evidence: a value that no other earlier item had.
+        // An item that has changed much, or has both changed and moved, needs a value that no other earlier item had.
         let identifies = |feature| in_earlier.get(feature) == Some(&1) && earlier[old].binary_search(feature).is_ok();
-        edit.is_small() && edit.keeps_most() && items[item].iter().any(identifies)
+        let is_identified = || edit.keeps_most() && items[item].iter().any(identifies);
+        if item == old {
+            // In a list of one item, even a default is such a value.
+            edit.is_small() || earlier.len() > 1 && is_identified()
+        } else {
+            edit.is_small() && (anchors[item] == old_anchors[old] || is_identified())
+        }
     };
+    pairs.add_edits_in_place(traces, may_be_edit, is_ordered);
     pairs.add_similar(&items, &earlier, may_be_edit);
     pairs.forget_ties_of_equal_items(&texts(after));
     Pairing { partners: pairs.partners, ties: pairs.ties }
-}
-
-/// For each position of `before`, whether the values of the item now there speak for the earlier item and no other.
-///
-/// The item must have kept a value, if it had any, and must not have gained one that another position has lost. From
-/// `[{name: a, port: 1}, {name: b, port: 2}]` to `[{name: a, port: 2}]`, the remaining item may be `b` with a new name.
-pub(crate) fn keeps_content(after: &[&RawValue], before: &[&RawValue]) -> Vec<bool> {
-    let values = |item: &RawValue| {
-        let all = features(&parse(item)).into_iter().map(|feature| feature.unplaced);
-        // Every object has the feature of its root, so that one is no evidence.
-        HashSet::<u64>::from_iter(all.filter(|value| *value != ROOT.unplaced))
-    };
-    let changed = (0..before.len()).filter(|&at| after.get(at).is_none_or(|item| item.get() != before[at].get()));
-    let changed = Vec::from_iter(
-        changed.map(|at| (at, values(before[at]), after.get(at).copied().map(values).unwrap_or_default())),
-    );
-    let lost = HashSet::<&u64>::from_iter(changed.iter().flat_map(|(_, old, new)| old.difference(new)));
-
-    let mut keeps = vec![true; before.len()];
-    for (at, old, new) in &changed {
-        let has_kept = old.is_empty() || !old.is_disjoint(new);
-        keeps[*at] = has_kept && !new.difference(old).any(|gained| lost.contains(gained));
-    }
-    keeps
-}
-
-/// A hash without a random seed, so that all replicas pair a list in the same way.
-pub(crate) fn hash(value: impl Hash) -> u64 {
-    BuildHasherDefault::<DefaultHasher>::default().hash_one(value)
 }
 
 impl Pairs {
@@ -299,16 +256,42 @@ impl Pairs {
         self.ties.retain(|tie| winners[tie.old] != Some(items[tie.item]));
     }
 
+    /// Pairs each changed item with the one that was at its position, unless another reading is as simple.
+    ///
+    /// Among items of one name, an edit of each is simpler than a swap and an edit of each. But if one of them was
+    /// added or removed, it could be any, so an item must then have kept something that the others lack.
+    fn add_edits_in_place(
+        &mut self,
+        traces: &Traces,
+        may_pair: impl Fn(usize, usize) -> bool,
+        is_ordered: impl Fn() -> bool,
+    ) {
+        let mut edited = self.unpaired();
+        edited.retain(|&at| self.is_taken.get(at) == Some(&false) && traces.is_unmoved(at) && may_pair(at, at));
+
+        let is_surplus = |at: &usize| edited.binary_search(at).is_err();
+        let added = self.unpaired().into_iter().filter(is_surplus).map(|at| traces.name_after(at));
+        let removed = self.free().into_iter().filter(is_surplus).map(|at| traces.name_before(at));
+        let surplus = HashSet::<u64>::from_iter(added.chain(removed));
+        let namesakes = count(edited.iter().map(|&at| traces.name_before(at)));
+        for at in edited {
+            let name = traces.name_before(at);
+            if traces.is_told_apart(at) || !surplus.contains(&name) && (namesakes[&name] == 1 || is_ordered()) {
+                self.add(at, at);
+            }
+        }
+    }
+
     /// Pairs the remaining items that `may_pair` allows. The best pairs of the whole list go first, so that an early
     /// item cannot take the partner that fits a later item better.
     fn add_similar(&mut self, items: &[Features], earlier: &[Features], may_pair: impl Fn(usize, usize) -> bool) {
         let holders = self.free_holders(earlier);
         let unpaired = self.unpaired();
-        let limit = (COMPARISONS / unpaired.len().max(1)).clamp(MIN_CANDIDATES, MAX_CANDIDATES);
 
         let mut candidates = Vec::new();
-        for item in unpaired {
-            let mut positions = nearest_holders(item, &items[item], &holders, limit);
+        for &item in &unpaired {
+            let groups = items[item].iter().filter_map(|feature| holders.get(&feature.unplaced));
+            let mut positions = nearest_holders(item, groups, unpaired.len());
             // An edit in place can have changed every value.
             if item < earlier.len() {
                 positions.insert(item);
@@ -369,28 +352,6 @@ impl Pairs {
     }
 }
 
-/// Up to `limit` earlier items that share a value with `item`.
-fn nearest_holders(
-    item: usize,
-    features: &Features,
-    holders: &HashMap<u64, Vec<usize>>,
-    limit: usize,
-) -> BTreeSet<usize> {
-    // A rare value, such as a port, says more than one that every item has, such as a protocol.
-    let mut groups = Vec::from_iter(features.iter().filter_map(|feature| holders.get(&feature.unplaced)));
-    groups.sort_by_key(|group| group.len());
-
-    // Items seldom move far, so a large group contributes the holders around the item's own position.
-    let mut nearest = Vec::new();
-    for group in groups {
-        let middle = group.partition_point(|old| *old < item);
-        let start = middle.saturating_sub(limit / 2);
-        let room = limit - nearest.len();
-        nearest.extend(group[start..].iter().copied().take(room));
-    }
-    BTreeSet::from_iter(nearest)
-}
-
 impl Similarity {
     fn of(item: &Features, old: &Features) -> Self {
         let is_shared = |feature: &&Feature| old.binary_search_by_key(&feature.unplaced, |it| it.unplaced).is_ok();
@@ -407,7 +368,11 @@ impl Edit {
     fn between(old: &Value, new: &Value) -> Option<Self> {
         let old = old.as_object()?;
         let new = new.as_object()?;
-        let kept = new.iter().filter(|(name, value)| old.get(*name) == Some(value)).count();
+        let is_kept = |old: &Value, new: &Value| match (old.as_str(), new.as_str()) {
+            (Some(old), Some(new)) if !old.is_empty() => new.starts_with(old) || new.ends_with(old),
+            _ => old == new,
+        };
+        let kept = new.iter().filter(|(name, value)| old.get(*name).is_some_and(|old| is_kept(old, value))).count();
         let added = new.keys().filter(|name| !old.contains_key(*name)).count();
         Some(Edit { kept, added, altered: old.len() - kept })
     }
@@ -433,48 +398,4 @@ fn last_unchanged(positions: impl Iterator<Item = Option<usize>>) -> Vec<Option<
 
 fn texts<'a>(list: &[&'a RawValue]) -> Vec<&'a str> {
     list.iter().map(|item| item.get()).collect()
-}
-
-/// An item without its `null` members.
-fn parse(item: &RawValue) -> Value {
-    let mut item: Value = parse_value(item.get()).unwrap_or_default();
-    if let Some(members) = item.as_object_mut() {
-        members.retain(|_, value| !value.is_null());
-    }
-    item
-}
-
-/// One feature for each scalar and each object in `item`, at any depth.
-fn features(item: &Value) -> Features {
-    let mut found = Vec::new();
-    let mut pending = vec![(item, ROOT)];
-    while let Some((value, path)) = pending.pop() {
-        let with = |step: u64| Feature { unplaced: hash((path.unplaced, step)), placed: hash((path.placed, step)) };
-        match value {
-            Value::Null => {}
-            Value::Bool(_) | Value::Number(_) | Value::String(_) => found.push(with(hash(value))),
-            Value::Array(elements) => {
-                for (at, element) in (0..).zip(elements) {
-                    pending.push((element, Feature { unplaced: path.unplaced, placed: with(at).placed }));
-                }
-            }
-            Value::Object(members) => {
-                // Even an empty object can tell two items apart, as `emptyDir: {}` does.
-                found.push(path);
-                for (name, member) in members {
-                    pending.push((member, with(hash(name))));
-                }
-            }
-        }
-    }
-    found.sort_unstable();
-    found
-}
-
-fn count<K: Hash + Eq>(keys: impl IntoIterator<Item = K>) -> HashMap<K, usize> {
-    let mut counts = HashMap::new();
-    for key in keys {
-        *counts.entry(key).or_default() += 1;
-    }
-    counts
 }

@@ -27,7 +27,17 @@ impl Path {
 
     /// Calls `edit` for each parent of this field in `object`.
     pub(crate) fn edit(&self, object: &mut Value, edit: MemberEdit) {
-        edit_below(object, &self.0, edit);
+        let [parents @ .., Step::Member(name)] = &self.0[..] else { return };
+        visit_below(object, parents, &|parent| {
+            if let Some(members) = parent.as_object_mut() {
+                edit(members, name);
+            }
+        });
+    }
+
+    /// Calls `visit` for each value that `object` has at this path.
+    pub(crate) fn visit(&self, object: &mut Value, visit: &dyn Fn(&mut Value)) {
+        visit_below(object, &self.0, visit);
     }
 
     fn with(&self, step: Step) -> Path {
@@ -35,22 +45,17 @@ impl Path {
     }
 }
 
-fn edit_below(value: &mut Value, steps: &[Step], edit: MemberEdit) {
+fn visit_below(value: &mut Value, steps: &[Step], visit: &dyn Fn(&mut Value)) {
     match steps {
-        [] => {}
-        [Step::Member(name)] => {
-            if let Some(members) = value.as_object_mut() {
-                edit(members, name);
-            }
-        }
+        [] => visit(value),
         [Step::Member(name), rest @ ..] => {
             if let Some(member) = value.get_mut(name) {
-                edit_below(member, rest, edit);
+                visit_below(member, rest, visit);
             }
         }
         [Step::Items, rest @ ..] => {
             for item in value.as_array_mut().into_iter().flatten() {
-                edit_below(item, rest, edit);
+                visit_below(item, rest, visit);
             }
         }
     }

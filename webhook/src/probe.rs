@@ -3,18 +3,26 @@
 //! The type's JSON does not show that. A missing field may be unknown, or skipped because it has its default. A `null`
 //! may be a `None`, or data in a `serde_json::Value`.
 
-use crate::pairing::hash;
+use crate::features::hash;
 use crate::path::{MemberEdit, Path};
 use informer_core::__private::number::parse_value;
 use serde_json::value::{RawValue, to_raw_value};
 use serde_json::{Value, json};
-use std::collections::BTreeSet;
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Each trial decodes the whole object, and a map can have any number of keys. Further fields count as data.
 const MAX_TRIALS: usize = 64;
 
 /// Decodes an object as the mutator's type, and encodes that.
 pub(crate) struct Probe<'a>(pub(crate) &'a dyn Fn(&RawValue) -> Option<Value>);
+
+/// Which lists of a typed object are sets. Each list is probed once, when a merge needs to know.
+pub(crate) struct ListTypes<'a> {
+    probe: &'a Probe<'a>,
+    typed: &'a RawValue,
+    is_ordered: RefCell<BTreeMap<Path, bool>>,
+}
 
 impl Probe<'_> {
     /// Equal for two objects that decode to the same value. `None` if the object does not decode.
@@ -54,9 +62,37 @@ impl Probe<'_> {
     }
 
     fn meaning_after(&self, object: &RawValue, field: &Path, edit: MemberEdit) -> Option<u64> {
+        self.meaning_of_edited(object, |object| field.edit(object, edit))
+    }
+
+    fn meaning_of_edited(&self, object: &RawValue, edit: impl FnOnce(&mut Value)) -> Option<u64> {
         let mut object = parse_value(object.get()).ok()?;
-        field.edit(&mut object, edit);
+        edit(&mut object);
         self.meaning(&to_raw_value(&object).ok()?)
+    }
+}
+
+impl<'a> ListTypes<'a> {
+    pub(crate) fn new(probe: &'a Probe<'a>, typed: &'a RawValue) -> Self {
+        ListTypes { probe, typed, is_ordered: RefCell::default() }
+    }
+
+    /// True if the type keeps a second copy of an item of `list`, which a set drops. Beyond [`MAX_TRIALS`], it is
+    /// false.
+    pub(crate) fn is_ordered(&self, list: &Path) -> bool {
+        let mut known = self.is_ordered.borrow_mut();
+        if known.len() >= MAX_TRIALS && !known.contains_key(list) {
+            return false;
+        }
+        *known.entry(list.clone()).or_insert_with(|| {
+            let repeat_first = |value: &mut Value| {
+                if let Some(items) = value.as_array_mut() {
+                    items.extend(items.first().cloned());
+                }
+            };
+            let repeated = self.probe.meaning_of_edited(self.typed, |object| list.visit(object, &repeat_first));
+            repeated.is_some() && repeated != self.probe.meaning(self.typed)
+        })
     }
 }
 

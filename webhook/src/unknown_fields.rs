@@ -1,8 +1,12 @@
 //! Finds the fields that decoding has dropped, and those of them that a mutator's edit of a list puts at risk.
+//!
+//! A mutator's edit is refused only if an unknown field could end up on the wrong item.
 
+use crate::features::hash;
 use crate::merge::{Members, parts};
-use crate::pairing::{Pairing, Source, hash, keeps_content, sources};
+use crate::pairing::{Pairing, Source, sources};
 use crate::path::Path;
+use crate::traces::Traces;
 use informer_core::__private::number::canonical;
 use serde_json::value::RawValue;
 use std::cell::OnceCell;
@@ -33,17 +37,18 @@ pub(crate) struct EditedList<'a> {
     pub(crate) after: &'a [&'a RawValue],
     pub(crate) sources: &'a Pairing<Source>,
     pub(crate) origins: &'a Pairing<usize>,
+    pub(crate) traces: &'a Traces,
 }
 
 impl EditedList<'_> {
     /// The unknown fields whose item is not confirmed by both its position and its content.
     ///
     /// Neither is enough alone. From `[a, b]` to `[b, c]`, the mutator may have removed `a` and appended `c`, or renamed
-    /// both. From `[a, b]` to `[c, d]`, it may have edited the items in place, or also swapped them.
+    /// both. From `[a, b]` to `[a, b]` with each other's values, it may have swapped the items and their names.
     ///
     /// If it has only inserted items, or only removed some, the order of the others counts as their position.
     pub(crate) fn fields_at_risk(&self) -> BTreeSet<Path> {
-        let EditedList { path, sent, before, after, sources, origins } = *self;
+        let EditedList { path, sent, before, after, sources, origins, traces } = *self;
 
         // Most items are in no tie, and some are in many.
         let cache = Vec::from_iter(sent.iter().map(|_| OnceCell::new()));
@@ -55,8 +60,7 @@ impl EditedList<'_> {
         let of_typed = |typed: usize| sources.partners[typed].map_or(&none, |source| of_sent(source.at, typed));
         let of_mutated = |item: usize| origins.partners[item].map_or(&none, of_typed);
 
-        let keeps_content = keeps_content(after, before);
-        let is_confirmed = |at: usize| origins.partners.get(at) == Some(&Some(at)) && keeps_content[at];
+        let is_confirmed = |at: usize| origins.partners.get(at) == Some(&Some(at)) && traces.is_unmoved(at);
         // The missing items were removed only if no remaining item can be one of them.
         let is_truncated = after.len() < before.len() && (0..after.len()).all(is_confirmed);
         let are_all_confirmed = is_truncated || only_adds(before, after) || only_adds(after, before);

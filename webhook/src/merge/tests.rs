@@ -63,11 +63,29 @@ fn unknown_field_is_at_risk_unless_position_and_content_confirm_its_item() {
     let copies = json!([{"k": 1, "x": 1}, {"k": 1, "x": 2}]);
     let cases = json!({
         "two edits and an insertion": [two, typed, shifted, "[].x"],
-        "two edits in place that leave nothing to tell the items apart": [two, typed, edited, "[].x"],
+        "two edits in place that leave nothing to tell the items apart": [two, typed, edited, null],
+        "values that two names have exchanged": [
+            [two[0], {"name": "b", "k": 2}], [typed[0], {"name": "b", "k": 2}], [typed[1], {"name": "b", "k": 1}], "[].x",
+        ],
+        "values that two names have exchanged, beside one that each keeps": [
+            [{"name": "a", "p": "/a", "k": 1, "x": 1}, {"name": "b", "p": "/b", "k": 2}],
+            [{"name": "a", "p": "/a", "k": 1}, {"name": "b", "p": "/b", "k": 2}],
+            [{"name": "a", "p": "/a", "k": 2}, {"name": "b", "p": "/b", "k": 1}], null,
+        ],
+        "a value that a new item takes over": [[two[0]], [typed[0]], [edited[0], {"name": "proxy", "k": 1}], null],
+        "a sort that numbers the items again": [
+            [{"k": 9, "n": 1, "x": 1}, {"k": 7, "n": 2}, {"k": 8, "n": 3}], [{"k": 9, "n": 1}, {"k": 7, "n": 2}, {"k": 8, "n": 3}],
+            [{"k": 7, "n": 1}, {"k": 8, "n": 2}, {"k": 9, "n": 3}], "[].x",
+        ],
+        "two changes that leave most of an item without a name": [
+            [{"a": 1, "b": 1, "c": 1, "d": 1, "e": 1, "x": 1}, {"a": 5}], [{"a": 1, "b": 1, "c": 1, "d": 1, "e": 1}, {"a": 5}],
+            [{"a": 1, "b": 1, "c": 1, "d": 2, "e": 2}, {"a": 5}], null,
+        ],
+        "a replaced item without a name": [[{"k": 1, "v": 1, "x": 1}], [{"k": 1, "v": 1}], [{"k": 2, "v": 2}], "[].x"],
         "two edits in place that keep what tells the items apart": [
             two, typed, [{"name": "a", "k": 1, "v": 1}, {"name": "a", "k": 2, "v": 1}], null,
         ],
-        "an edit of the only value": [[{"name": "a", "image": "a"}], [{"image": "a"}], [{"image": "b"}], "[].name"],
+        "an edit of the only value": [[{"name": "a", "image": "a"}], [{"image": "a"}], [{"image": "b"}], null],
         "an addition to items without values": [[{"x": 1}, {"x": 2}], [{}, {}], [{"k": 1}, {"k": 1}], null],
         "an edit and a removal": [two, typed, [edited[0]], "[].x"],
         "an edit and a new item of its name": [[two[0]], [typed[0]], edited, "[].x"],
@@ -101,7 +119,7 @@ fn unknown_field_is_at_risk_unless_position_and_content_confirm_its_item() {
     });
     for (case, values) in cases.as_object().unwrap() {
         let [sent, before, after] = [0, 1, 2].map(|at| to_raw_value(&values[at]).unwrap());
-        let risk = merge(&sent, &before, &after, &|_| Some(Value::Null)).unwrap().risk;
+        let risk = merge(&sent, &before, &after, &|object| parse_value(object.get()).ok()).unwrap().risk;
         let field = risk.map(|(Risk::UnknownField(field) | Risk::HiddenNull(field))| field.to_string());
         assert_eq!(json!(field), values[3], "{case}");
     }

@@ -1,6 +1,7 @@
 //! The example `queues`: without IO, as a process, and on a real API server. The real node's tests are in `../node`.
 #![cfg(unix)]
 
+mod edits;
 mod functions;
 mod helm;
 mod losses;
@@ -24,10 +25,11 @@ mod startup;
 mod stored;
 mod tls;
 
+use informer_core::rng::Rng;
 use informer_testkit::Cluster;
 use informer_tokio::prelude::*;
 use serde_json::{Value, json};
-use std::process::Command;
+use std::process::{Command, Output};
 
 const FIRST_RELEASE: &str = "queues_releases --release 1";
 
@@ -55,8 +57,23 @@ fn pod(inject: &str) -> Value {
     })
 }
 
+/// The seeds of a test that generates its inputs. `INFORMER_SEEDS` multiplies their number.
+fn seeds(default: u64) -> std::ops::Range<u64> {
+    0..default * std::env::var("INFORMER_SEEDS").map_or(1, |factor| factor.parse().unwrap())
+}
+
+fn pick<T: Clone>(rng: &mut Rng, choices: &[T]) -> T {
+    choices[rng.below(choices.len() as u64) as usize].clone()
+}
+
 /// Runs kubectl with the words of `line`, and returns its warnings or its error.
 fn kubectl(cluster: &Cluster, line: &str, input: &str) -> Result<String, String> {
+    let output = run_kubectl(cluster, line, input);
+    let stderr = String::from_utf8(output.stderr).unwrap();
+    if output.status.success() { Ok(stderr) } else { Err(stderr) }
+}
+
+fn run_kubectl(cluster: &Cluster, line: &str, input: &str) -> Output {
     let folder = tempfile::tempdir().unwrap();
     std::fs::write(folder.path().join("input"), input).unwrap();
     let mut command = Command::new("kubectl");
@@ -66,9 +83,7 @@ fn kubectl(cluster: &Cluster, line: &str, input: &str) -> Result<String, String>
         .arg(folder.path())
         .arg("--kubeconfig")
         .arg(cluster.kubeconfig().unwrap());
-    let output = command.stdin(std::fs::File::open(folder.path().join("input")).unwrap()).output().unwrap();
-    let stderr = String::from_utf8(output.stderr).unwrap();
-    if output.status.success() { Ok(stderr) } else { Err(stderr) }
+    command.stdin(std::fs::File::open(folder.path().join("input")).unwrap()).output().unwrap()
 }
 
 fn create_with_kubectl(cluster: &Cluster, object: &Value) -> Result<String, String> {

@@ -266,7 +266,10 @@ fn edit_that_could_lose_or_misplace_an_unknown_field_is_refused() {
     let mut pod = pod_with_two_mounts();
     check(&pod, CLAIM, rename_volume);
     check(&pod, "spec.volumes[].emptyDir", |spec| spec.volumes.swap(0, 1));
-    check(&pod, SUB_PATH, prefix_mounts);
+    check(&pod, SUB_PATH, |spec| {
+        prefix_mounts(spec);
+        spec.containers[0].volume_mounts.reverse();
+    });
     check(&pod, SUB_PATH, |spec| {
         insert_mount(spec);
         spec.containers[0].volume_mounts[1].read_only = true;
@@ -296,6 +299,7 @@ fn items_with_unknown_fields_can_be_appended_to_edited_in_place_and_truncated() 
     let mut pod = pod_with_two_mounts();
     let webhooks = editing_pods(|spec| {
         spec.volumes.pop();
+        prefix_mounts(spec);
         let mounts = &mut spec.containers[0].volume_mounts;
         for mount in mounts.iter_mut() {
             mount.read_only = true;
@@ -305,8 +309,8 @@ fn items_with_unknown_fields_can_be_appended_to_edited_in_place_and_truncated() 
     let admitted = webhooks.admit(&pod, None).unwrap();
     pod["spec"]["volumes"].as_array_mut().unwrap().pop();
     pod["spec"]["containers"][0]["volumeMounts"] = json!([
-        {"name": "data", "mountPath": "/db", "subPath": "db", "readOnly": true},
-        {"name": "data", "mountPath": "/logs", "subPath": "logs", "readOnly": true},
+        {"name": "data", "mountPath": "/mnt/db", "subPath": "db", "readOnly": true},
+        {"name": "data", "mountPath": "/mnt/logs", "subPath": "logs", "readOnly": true},
         {"name": "data", "mountPath": "/all"},
     ]);
     assert_eq!((admitted.object, admitted.warnings), (pod, Vec::new()));

@@ -1,0 +1,163 @@
+//! [`Traces`]: tells an edit in place from a move, by where the values of a list's changed items have gone.
+//!
+//! A mutator's function shows only its result, and most results have several readings. An item counts as edited in
+//! place unless it has taken over something that another item has lost, and has no more left of its own:
+//!
+//! ```text
+//! before                        after                                 reading
+//! {v, /db}     {v, /logs}       {v, /mnt/db}      {v, /mnt/logs}      in place
+//! {v, /db}     {v, /logs}       {v, /x}           {v, /y}             in place, since nothing suggests a move
+//! {v, /db}     {v, /logs}       {v, /mnt/logs}    {v, /mnt/db}        moved, since `logs` and `db` have
+//! {a, 80}      {b, 81}          {a, 81}           {b, 80}             perhaps swapped and renamed
+//! {a, /a, 80}  {b, /b, 81}      {a, /a, 81}       {b, /b, 80}         in place, by the name and the path
+//! ```
+
+use crate::features::{count, hash, nearest_holders, parse};
+use serde_json::Value;
+use serde_json::value::RawValue;
+use std::collections::{BTreeSet, HashMap, HashSet};
+
+/// What the changed positions of a list have held before and after a mutator.
+pub(crate) struct Traces {
+    before: Vec<Item>,
+    after: Vec<Item>,
+    is_unmoved: Vec<bool>,
+    /// How many changed items of a name have a trace, in both lists together.
+    holders: HashMap<(u64, Trace), usize>,
+}
+
+/// An item at a changed position. It is empty at the others, and where one list is shorter.
+#[derive(Default)]
+struct Item {
+    /// The hash of the member `name`, or of its absence.
+    name: u64,
+    /// Of the other members. They are sorted, so that all replicas find the same rivals.
+    traces: BTreeSet<Trace>,
+}
+
+/// A scalar or an empty object in an item, or a word of a string. Most edits of a path or an image keep some words.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+struct Trace {
+    /// The hash of its path, without the positions in nested lists.
+    field: u64,
+    value: u64,
+    /// With only two values, a boolean often seems to have moved.
+    is_flag: bool,
+}
+
+impl Traces {
+    pub(crate) fn new(after: &[&RawValue], before: &[&RawValue]) -> Self {
+        let changed_items = |list: &[&RawValue], other: &[&RawValue]| {
+            Vec::from_iter((0..list.len().max(other.len())).map(|at| {
+                let changed = list.get(at).filter(|item| other.get(at).is_none_or(|other| other.get() != item.get()));
+                changed.map_or_else(Item::default, |item| Item::of(&parse(item)))
+            }))
+        };
+        let [before, after] = [changed_items(before, after), changed_items(after, before)];
+
+        // An item's old values can also have gone to a new item. That is common for another name, as when a proxy takes
+        // over a port, so only an item of the same name is a rival then.
+        let has_come = has_rival(&after, &before, |_, _| true);
+        let has_gone = has_rival(&before, &after, |item, rival| item.name == rival.name);
+        let is_unmoved =
+            has_come.into_iter().zip(has_gone).map(|(has_come, has_gone)| !has_come && !has_gone).collect();
+        let named = before.iter().chain(&after).flat_map(|item| item.traces.iter().map(|trace| (item.name, *trace)));
+        let holders = count(named);
+        Traces { before, after, is_unmoved, holders }
+    }
+
+    /// False if the values suggest that the item at this position is not the one that was there.
+    pub(crate) fn is_unmoved(&self, at: usize) -> bool {
+        self.is_unmoved[at]
+    }
+
+    /// True if the changed item at this position has kept something that no other changed item of its name has had.
+    pub(crate) fn is_told_apart(&self, at: usize) -> bool {
+        let [old, new] = [&self.before[at], &self.after[at]];
+        let mut kept = old.traces.intersection(&new.traces);
+        old.name == new.name && kept.any(|trace| !trace.is_flag && self.holders[&(old.name, *trace)] == 2)
+    }
+
+    pub(crate) fn name_before(&self, at: usize) -> u64 {
+        self.before[at].name
+    }
+
+    pub(crate) fn name_after(&self, at: usize) -> u64 {
+        self.after[at].name
+    }
+}
+
+/// For each of `items`, whether it resembles another of `others` as much as the one at its own position. Only an item
+/// that has handed over a value is a rival, since one that still has the value may have been copied.
+fn has_rival(items: &[Item], others: &[Item], may_be_rival: impl Fn(&Item, &Item) -> bool) -> Vec<bool> {
+    let mut givers = HashMap::<Trace, Vec<usize>>::new();
+    for (at, (item, other)) in items.iter().zip(others).enumerate() {
+        for trace in other.traces.difference(&item.traces) {
+            givers.entry(*trace).or_default().push(at);
+        }
+    }
+
+    let changed = items.iter().filter(|item| !item.traces.is_empty()).count();
+    Vec::from_iter(items.iter().zip(others).enumerate().map(|(at, (item, own))| {
+        let groups = item.traces.difference(&own.traces).filter_map(|trace| givers.get(trace));
+        nearest_holders(at, groups, changed).into_iter().any(|giver| {
+            let rival = &others[giver];
+            may_be_rival(item, rival) && !item.is_closer_to(own, rival, &items[giver])
+        })
+    }))
+}
+
+impl Item {
+    fn of(item: &Value) -> Self {
+        let mut traces = BTreeSet::new();
+        let mut pending = match item.as_object() {
+            Some(members) => {
+                Vec::from_iter(members.iter().filter(|(name, _)| *name != "name").map(|(name, it)| (it, hash(name))))
+            }
+            None => vec![(item, 0)],
+        };
+        while let Some((value, field)) = pending.pop() {
+            let mut add = |hash| traces.insert(Trace { field, value: hash, is_flag: value.is_boolean() });
+            match value {
+                Value::Null => {}
+                Value::Array(items) => pending.extend(items.iter().map(|item| (item, field))),
+                Value::Object(members) if !members.is_empty() => {
+                    pending.extend(members.iter().map(|(name, member)| (member, hash((field, name)))));
+                }
+                Value::Bool(_) | Value::Number(_) | Value::Object(_) => _ = add(hash(value)),
+                Value::String(text) => {
+                    add(hash(value));
+                    let mut previous = None;
+                    for word in text.to_lowercase().split(|it: char| !it.is_alphanumeric()).filter(|it| !it.is_empty())
+                    {
+                        // Pairs of words tell `/a/b` from `/b/a`.
+                        for words in
+                            [Some(hash(word)), previous.map(|previous| hash((previous, word)))].into_iter().flatten()
+                        {
+                            add(words);
+                        }
+                        previous = Some(word);
+                    }
+                }
+            }
+        }
+        Item { name: hash(&item["name"]), traces }
+    }
+
+    /// Compares how many fields speak for `own` and for `rival`. A value that `successor`, at the rival's position,
+    /// still has does not speak for the rival.
+    ///
+    /// The name only breaks a tie, because a mutator that numbers its items leaves each name in its place.
+    fn is_closer_to(&self, own: &Item, rival: &Item, successor: &Item) -> bool {
+        let for_rival = self.fields_shared_with(rival, &[own, successor]);
+        let for_own = self.fields_shared_with(own, &[rival]).difference(&for_rival).count();
+        let has_own_name = self.name == own.name && self.name != rival.name;
+        for_own > for_rival.len() || for_own == for_rival.len() && has_own_name
+    }
+
+    /// The fields in which this item shares something with `one`, but with none of `others`.
+    fn fields_shared_with(&self, one: &Item, others: &[&Item]) -> HashSet<u64> {
+        let is_evidence = |trace: &&Trace| !trace.is_flag && others.iter().all(|other| !other.traces.contains(trace));
+        self.traces.intersection(&one.traces).filter(is_evidence).map(|trace| trace.field).collect()
+    }
+}

@@ -5,11 +5,14 @@ use crate::convertible::Converted;
 use crate::merge::{Merged, Risk, merge};
 use crate::review::{Context, Host, Review, User};
 use crate::server::{ADMISSION, on_new_thread, runtime};
+use crate::size::parse_storable;
 use crate::storage::with_defaults;
-use crate::{BoxError, Webhooks};
+use crate::violations::violations;
+use crate::{BoxError, FieldErrors, Webhooks};
 use informer_core::__private::number::parse_value;
 use informer_core::Resource;
 use informer_core::object::DecodeError;
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 use serde_json::value::{RawValue, to_raw_value};
 use std::borrow::Cow;
@@ -152,7 +155,8 @@ impl Webhooks {
             // The rules name every version, so that they fit the previous release's replicas and the next one's.
             let sent = subject.name;
             let typed = &sent.in_version(&admission.resource.version);
-            let converted = self.convert_raw(&object, sent, typed)?;
+            let converted = self.convert_raw(&object, sent, typed);
+            let converted = converted.map_err(|error| self.blame_field(error, &object, admission, sent))?;
             let old = subject.old.map(|old| catching_panics(|| self.convert_raw(old, sent, typed)));
             let old = readable_old(old, context);
             let change = (admission.function)(&Call { admission, object: &converted, old: old.as_deref(), context })?;
@@ -176,6 +180,24 @@ impl Webhooks {
             self.check_convertible(subject, validated, context)?;
         }
         Ok(object)
+    }
+
+    /// Gives a converter's error the field that breaks the schema, if one does. The API server calls mutators before it
+    /// checks the schema, so the user would not get its own 422.
+    fn blame_field(&self, error: BoxError, object: &RawValue, admission: &Admission, sent: &TypeName) -> BoxError {
+        let version = Definition::find(&self.definitions, &admission.resource).and_then(|it| it.version(&sent.version));
+        let (Some(version), Ok(object)) = (version.filter(|_| !error.is::<FieldErrors>()), parse_storable(object))
+        else {
+            return error;
+        };
+        // A mutator may be about to set a required field.
+        match violations(&object, version.schema, "").into_iter().find(|it| it.keyword != "required") {
+            Some(it) => {
+                FieldErrors::of(it.field.escape_debug(), format!("violates the schema ({}): {error}", it.keyword))
+                    .into()
+            }
+            None => error,
+        }
     }
 
     /// Converts the object from before and after a mutator to the version of the request.
@@ -225,7 +247,7 @@ impl Stage {
 
 impl Call<'_> {
     /// `None` if the function is skipped.
-    pub(crate) fn object<T>(&self, decode: Decode<T>) -> Result<Option<T>, BoxError> {
+    pub(crate) fn object<T: DeserializeOwned>(&self, decode: Decode<T>) -> Result<Option<T>, BoxError> {
         let Admission { stage, resource, .. } = self.admission;
         let decode = |object: &RawValue| decode(object.get().as_bytes(), resource);
         match decode(self.object) {
@@ -236,7 +258,7 @@ impl Call<'_> {
                     .warn(format!("the mutator was skipped, because it cannot read this {}: {error}", resource.kind));
                 Ok(None)
             }
-            Err(error) => Err(format!("the operator cannot read this {}: {error}", resource.kind).into()),
+            Err(error) => Err(unreadable(&failing_field::<T>(self.object), &error, resource).into()),
         }
     }
 
@@ -244,6 +266,20 @@ impl Call<'_> {
         let old = self.old.map(|old| decode(old.get().as_bytes(), &self.admission.resource));
         Review { old: readable_old(old, self.context), context: Arc::clone(self.context) }
     }
+}
+
+/// The path at which `object` does not fit `T`. It is `.` if only a custom `Object::decode` rejects it.
+fn failing_field<T: DeserializeOwned>(object: &RawValue) -> String {
+    let result = serde_path_to_error::deserialize::<_, T>(&mut serde_json::Deserializer::from_str(object.get()));
+    result.err().map_or_else(|| ".".into(), |error| error.path().to_string().escape_debug().to_string())
+}
+
+/// A field's error gives the status 422, with which `kubectl edit` opens its editor again.
+fn unreadable(field: &str, error: &DecodeError, resource: &Resource) -> FieldErrors {
+    let reason = error.to_string();
+    // Clients print the field in front of the message.
+    let reason = reason.strip_prefix(&format!("{field}: ")).unwrap_or(&reason);
+    FieldErrors::of(field, format_args!("the operator cannot read this {}: {reason}", resource.kind))
 }
 
 /// Also logs the refusal, because a controller creates most Pods, and no user sees the responses that it gets.

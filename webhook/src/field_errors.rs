@@ -44,6 +44,13 @@ impl FieldErrors {
         if self.0.is_empty() { Ok(()) } else { Err(self.into()) }
     }
 
+    /// The error of one field.
+    pub(crate) fn of(path: impl fmt::Display, message: impl fmt::Display) -> Self {
+        let mut errors = FieldErrors::new();
+        errors.add(path, message);
+        errors
+    }
+
     /// The `details.causes` of a Status.
     pub(crate) fn causes(&self) -> Value {
         let to_json = |it: &Cause| json!({"reason": "FieldValueInvalid", "field": it.field, "message": it.message});

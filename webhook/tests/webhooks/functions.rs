@@ -47,7 +47,7 @@ fn object_that_does_not_fit_the_mutator_is_refused_unless_the_old_one_does_not_e
         [json!("t"), json!(1), json!(2)].map(|topic| queue("v1", json!({"topic": topic})));
     for old in [None, Some(&fitting)] {
         let error = webhooks.admit(&misfit, old).unwrap_err().to_string();
-        assert!(error.starts_with("the operator cannot read this Queue: spec.topic"), "{error}");
+        assert!(error.starts_with("spec.topic: the operator cannot read this Queue: invalid type"), "{error}");
     }
     assert!(webhooks.admit(&other_misfit, Some(&misfit)).unwrap().warnings[0].starts_with("the mutator was skipped"));
 }

@@ -4,7 +4,7 @@ use crate::queues::{operator, webhooks};
 use crate::{Queue, pod, queue};
 use informer_testkit::Cluster;
 use informer_tokio::prelude::*;
-use informer_webhook::{FieldErrors, Review, WithWebhooks, install};
+use informer_webhook::{FieldErrors, Review, Webhooks, WithWebhooks, install};
 use k8s_openapi::api::core::v1::Pod;
 use serde_json::{Value, json};
 
@@ -88,4 +88,56 @@ async fn slow_each_option_for_pods_works_by_itself() {
     assert_eq!(containers(&opted_in).await, Some(1));
     let _server = serve(webhooks().reinvoke_pod_mutators());
     assert_eq!(containers(&opted_in).await, Some(2));
+}
+
+#[derive(serde::Deserialize, serde::Serialize)]
+struct TieredQueue {
+    metadata: LossyObjectMeta,
+    spec: TieredSpec,
+}
+impl_object!(TieredQueue, Resource::namespaced("example.com", "v1", "queues", "Queue"), LossyObjectMeta);
+
+#[derive(serde::Deserialize, serde::Serialize)]
+struct TieredSpec {
+    #[serde(default)]
+    tiers: Vec<Tier>,
+    size: u8,
+}
+
+#[derive(serde::Deserialize, serde::Serialize)]
+enum Tier {
+    Free,
+}
+
+#[test]
+#[ignore = "needs a real API server and kubectl"]
+fn value_that_a_function_cannot_read_gives_422_with_its_field() {
+    let mut crd = json!(crate::queues::crd());
+    for version in crd["spec"]["versions"].as_array_mut().unwrap() {
+        let tiers = json!({"type": "array", "items": {"type": "string", "enum": ["Free"]}});
+        version["schema"]["openAPIV3Schema"]["properties"]["spec"] =
+            json!({"type": "object", "properties": {"tiers": tiers, "size": {"type": "integer"}}});
+    }
+    let typed = |object: &mut Value| {
+        serde_json::from_value::<Option<Vec<Tier>>>(object["spec"]["tiers"].clone())?;
+        Ok(())
+    };
+    let converting = || Webhooks::new().convert::<TieredQueue>("v1beta1", typed, typed);
+    let cluster = Cluster::real().unwrap();
+    let serve = |webhooks| install(&cluster, &Operator::new("queues", "1").crd(&crd).webhooks(webhooks)).unwrap();
+    let check = |version, spec: Value, field: &str| {
+        let error = crate::create_with_kubectl(&cluster, &queue(version, spec)).unwrap_err();
+        assert!(error.starts_with(&format!(r#"The Queue "a" is invalid: {field}: "#)), "{error}");
+    };
+
+    let _server = serve(converting().mutate(|_: &mut TieredQueue, _: &Review<TieredQueue>| Ok(())));
+    check("v1", json!({"size": 1, "tiers": ["Free", "Fre"]}), "spec.tiers[1]");
+    check("v1beta1", json!({"size": 1, "tiers": ["Fre"]}), "spec.tiers[]");
+    check("v1", json!({"size": "1"}), "spec.size");
+    check("v1", json!({}), "spec");
+
+    // Only the type has this bound.
+    let _server = serve(converting().validate(|_: &TieredQueue, _: &Review<TieredQueue>| Ok(())));
+    check("v1", json!({"size": 256}), "spec.size");
+    crate::create_with_kubectl(&cluster, &queue("v1beta1", json!({"size": 1, "tiers": ["Free"]}))).unwrap();
 }

@@ -98,7 +98,7 @@ fn object_that_does_not_fit_the_mutator_is_refused_and_a_stored_one_is_repaired_
     let _server = install(&cluster, &Operator::new("queue-operator", "1").crd(crd).webhooks(webhooks)).unwrap();
 
     let error = create_with_kubectl(&cluster, &misfit("new")).unwrap_err();
-    assert!(error.contains("the operator cannot read this Queue: spec.topic"), "{error}");
+    assert!(error.contains("spec.topic: the operator cannot read this Queue"), "{error}");
     cluster.patch(QUEUES, "repaired", &json!({"spec": {"topic": "ORDERS"}})).unwrap();
     assert_eq!(cluster.get(QUEUES, "repaired").unwrap().unwrap()["spec"]["topic"], "orders");
     kubectl(&cluster, "delete queue deleted --wait=false", "").unwrap();

@@ -36,9 +36,11 @@ mod scale;
 mod server;
 mod size;
 mod storage;
+mod survival;
 #[cfg(feature = "testkit")]
 mod testkit;
 mod traces;
+mod trip;
 mod unknown_fields;
 mod violations;
 mod webhooks;

@@ -1,10 +1,10 @@
-//! Finds the fields of an object that do not come back from storage.
+//! Finds the fields of an object that do not come back from a series of conversions.
 //!
 //! A converter may reorder a list, remove duplicates and normalise values. So the values at each path are only counted:
 //!
 //! ```text
 //! sent                    returned          lost
-//! {size: 1024Mi}          {size: 1Gi}       nothing
+//! {size: 1024Mi}          {size: 1Gi}       nothing, unless only a default has put 1Gi there
 //! {topics: [b, a, a]}     {topics: [a, b]}  nothing
 //! {topics: [a, b]}        {topics: [a]}     topics[]
 //! {priority: 3}           {}                priority
@@ -15,43 +15,62 @@ use crate::path::Path;
 use crate::storage::{member_schema, pruned, with_defaults};
 use informer_core::__private::versions::IMPLICIT_MEMBERS;
 use serde_json::Value;
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
-/// How many values an object has at each path.
-type Counts = BTreeMap<Path, usize>;
+/// The values that an object has at each path.
+type Values<'a> = BTreeMap<Path, Vec<&'a Value>>;
 
 /// The fields of `schema` that have data in `sent`, and fewer values in `returned`.
-pub(crate) fn lost_fields(sent: Value, returned: &Value, schema: &Value) -> BTreeSet<Path> {
-    let mut expected = Counts::new();
-    let mut found = Counts::new();
-    for (name, member) in pruned(sent, schema).as_object().into_iter().flatten() {
+///
+/// A default can take the place of a lost value. So if a value has changed, `without_defaults` is called for what would
+/// have been returned if the API server added no defaults. It gives `None` if a converter needs them.
+pub(crate) fn lost_fields(
+    sent: Value,
+    returned: &Value,
+    schema: &Value,
+    without_defaults: impl FnOnce() -> Option<Value>,
+) -> BTreeSet<Path> {
+    let sent = pruned(sent, schema);
+    let mut expected = Values::new();
+    for (name, member) in sent.as_object().into_iter().flatten() {
         if !IMPLICIT_MEMBERS.contains(&name.as_str()) && *member != returned[name] {
             let path = Path::default().member(name);
-            count_data(member, member_schema(schema, name).unwrap_or(&Value::Null), &path, &mut expected);
-            count_values(&returned[name], path, &mut found);
+            collect_data(member, member_schema(schema, name).unwrap_or(&Value::Null), &path, &mut expected);
         }
     }
-    expected.retain(|path, count| found.get(path).is_none_or(|found| found < count));
+    if expected.is_empty() {
+        return BTreeSet::new();
+    }
+
+    let found = values_of(returned);
+    let bare = LazyCell::new(without_defaults);
+    let found_in_bare = LazyCell::new(|| bare.as_ref().map(values_of));
+    expected.retain(|path, sent| {
+        let has_fewer = |found: &Values<'_>| found.get(path).is_none_or(|found| found.len() < sent.len());
+        let has_changed = || !HashSet::<&&Value>::from_iter(sent.iter()).is_subset(&HashSet::from_iter(&found[path]));
+        has_fewer(&found) || has_changed() && found_in_bare.as_ref().is_some_and(has_fewer)
+    });
     expected.into_keys().collect()
 }
 
-/// Counts the scalars that say more than their absence would.
-fn count_data(value: &Value, schema: &Value, path: &Path, counts: &mut Counts) {
+/// Collects the scalars that say more than their absence would.
+fn collect_data<'a>(value: &'a Value, schema: &Value, path: &Path, values: &mut Values<'a>) {
     if is_implied(value, schema) {
         return;
     }
     match value {
         Value::Null => {}
-        Value::Bool(_) | Value::Number(_) | Value::String(_) => *counts.entry(path.clone()).or_default() += 1,
+        Value::Bool(_) | Value::Number(_) | Value::String(_) => values.entry(path.clone()).or_default().push(value),
         Value::Array(items) => {
             let path = path.items();
             for item in HashSet::<&Value>::from_iter(items) {
-                count_data(item, &schema["items"], &path, counts);
+                collect_data(item, &schema["items"], &path, values);
             }
         }
         Value::Object(members) => {
             for (name, member) in members {
-                count_data(member, member_schema(schema, name).unwrap_or(&Value::Null), &path.member(name), counts);
+                collect_data(member, member_schema(schema, name).unwrap_or(&Value::Null), &path.member(name), values);
             }
         }
     }
@@ -68,14 +87,24 @@ fn is_implied(value: &Value, schema: &Value) -> bool {
     }
 }
 
-fn count_values(value: &Value, path: Path, counts: &mut Counts) {
+/// Every value outside the metadata, apart from `null`.
+fn values_of(object: &Value) -> Values<'_> {
+    let mut values = Values::new();
+    let members = object.as_object().into_iter().flatten();
+    for (name, member) in members.filter(|(name, _)| !IMPLICIT_MEMBERS.contains(&name.as_str())) {
+        collect_values(member, Path::default().member(name), &mut values);
+    }
+    values
+}
+
+fn collect_values<'a>(value: &'a Value, path: Path, values: &mut Values<'a>) {
     for item in value.as_array().into_iter().flatten() {
-        count_values(item, path.items(), counts);
+        collect_values(item, path.items(), values);
     }
     for (name, member) in value.as_object().into_iter().flatten() {
-        count_values(member, path.member(name), counts);
+        collect_values(member, path.member(name), values);
     }
     if !value.is_null() {
-        *counts.entry(path).or_default() += 1;
+        values.entry(path).or_default().push(value);
     }
 }

@@ -77,7 +77,7 @@ impl Webhooks {
         Webhooks::default()
     }
 
-    /// Adds a validator of the custom resource `T`. An object that does not fit `T` is refused.
+    /// Adds a validator of the custom resource `T`. An object that does not fit `T` is refused, with the status 422.
     ///
     /// If the CRD has the subresource `scale`, a write to that calls the validator with the object and its new count. The
     /// webhook server reads the object for that, so its roles have `get` on `T`. An autoscaler writes in this way too, so a
@@ -104,22 +104,35 @@ impl Webhooks {
 
     /// Adds a mutator of the custom resource `T`. Only what it changes is patched, so the fields that `T` lacks stay.
     ///
-    /// An object that does not fit `T` is refused. If the stored object does not fit either, the mutator is skipped with a
-    /// warning, so that the object can be repaired or deleted.
+    /// An object that does not fit `T` is refused, with the status 422 and the field. If the stored object does not fit
+    /// either, the mutator is skipped with a warning, so that the object can be repaired or deleted.
     ///
-    /// A mutator may only insert items into a list, or only remove some, unless such an item equals one that stays. In any
-    /// other edit, an item with fields that `T` lacks must stay at its position, and be recognisable there. Otherwise the
-    /// request is refused, because those fields could be lost or end up on another item. An item is recognisable if it is
-    /// unchanged, or if all of these hold:
+    /// # Lists with unknown fields
     ///
-    /// - It keeps its `name`. Without a name, it has only gained members, or differs in one member.
-    /// - It keeps one of its values, if it had any, and gains none that another item has lost.
-    /// - No other changed item resembles it as much, unless both have the same unknown fields.
+    /// An edit of a list is refused only if a field that `T` lacks could be lost or end up on another item. A mutator
+    /// may only insert items, or only remove some, unless such an item equals one that stays. It may also edit items in
+    /// place, and then append items or remove the last ones.
     ///
-    /// So a mutator that edits items in place can also append items, or remove the last ones. A new item with the name and
-    /// position of an earlier one counts as an edit of that one. To rename an item and add a copy of the original counts as
-    /// an insertion, so the copy gets the unknown fields. A set's items can change their positions with any edit. Moving an
-    /// object with unknown fields to another field is refused too.
+    /// The library sees only the result. It takes a changed item for the one that was at its position, except in these
+    /// cases, which are refused if an unknown field depends on them:
+    ///
+    /// - **It looks replaced.** Its `name` has changed. Without a name, one member has changed and another was changed
+    ///   or added, unless most members stay and one of them is unique in a list of several items. A prefix or a suffix
+    ///   of a string does not count as a change.
+    /// - **It looks moved.** It has gained a value, or a word of a string, that another item has lost, and has kept no
+    ///   more of what told the two apart. Booleans count only if nothing else tells them apart.
+    /// - **It could be another item of its name**, or another item without a name: nothing that it has kept tells them
+    ///   apart, and one of them was added or removed, or the list is a set.
+    ///
+    /// Any other result counts as an edit in place, even if the mutator has produced it in another way. So a new item
+    /// gets the unknown fields of an earlier one with its position and name, or without a name if just one member
+    /// differs. Items that a mutator reorders, and in which it overwrites all that told them apart, get those of their
+    /// new position. To rename an item and add a copy of the original counts as an insertion, so the copy gets the
+    /// unknown fields.
+    ///
+    /// Moving an object with unknown fields to another field is refused too.
+    ///
+    /// # When it is called
     ///
     /// A write to the subresource `scale` calls no mutator, because it can change nothing but the count.
     ///
@@ -229,14 +242,17 @@ impl Webhooks {
     ///
     /// After the validators, if there are any, a new object or a changed spec takes the way to storage and back: it is
     /// converted to the storage version, pruned and defaulted by that schema, and converted to each served version.
+    /// From each served version it is also stored again, as after a patch by a client of that version.
     ///
-    /// **A field that does not come back** in the request's version is refused, also if a list comes back shorter. These
-    /// do not count as lost:
+    /// **A field that does not come back** on one of these ways is refused, also if a list comes back shorter, or a
+    /// default takes the field's place. The fields of the request's version count, and those of the version of `T`.
+    /// These do not count as lost:
     ///
     /// - a changed value, another order of a list, or a removed duplicate;
     /// - `null`, an empty list or object, and the field's default, or without a default `false`, `0` and `""`;
     /// - a field that the old object loses too;
-    /// - a field that the installed CRD keeps, because it is newer than the CRD that is compiled into this server.
+    /// - a field that the installed CRD keeps, because it is newer than the CRD that is compiled into this server, or
+    ///   no longer serves the version that loses the field.
     ///
     /// **An object that does not convert** is refused, unless the old object does not either. In two cases the failure is
     /// not certain, and the user gets a warning:

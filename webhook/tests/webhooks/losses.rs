@@ -124,6 +124,42 @@ fn slow_field_is_admitted_if_the_installed_crd_keeps_it_or_the_old_object_loses_
     assert_eq!(cluster.get(QUEUES, "new").unwrap().unwrap()["spec"]["priority"], 3);
 }
 
+#[test]
+#[ignore = "needs a real API server and kubectl"]
+fn field_that_a_served_version_erases_is_refused_and_an_object_that_has_it_stays_editable() {
+    let cluster = Cluster::real().unwrap();
+    let only_in_v1 = json!({"priority": {"type": "integer"}, "replicas": {"type": "integer", "default": 1}});
+    let definition = crd("v1", &only_in_v1, &json!({"limit": {"type": "string", "default": "1Gi"}}));
+    cluster.apply(&definition.to_string()).unwrap();
+    cluster.apply(&new_queue("old", json!({"priority": 3})).to_string()).unwrap();
+    let normalise = |object: &mut Value| {
+        if object["spec"]["limit"] == "1024Mi" {
+            object["spec"]["limit"] = "1Gi".into();
+        }
+        down(object)
+    };
+    let _server = serve(&cluster, definition.clone(), Webhooks::new().convert::<Queue>("v1beta1", up, normalise));
+
+    let create = |name, fields| create_with_kubectl(&cluster, &new_queue(name, fields));
+    for field in ["priority", "replicas"] {
+        let error = create("new", json!({field: 3})).unwrap_err();
+        assert!(error.contains(&format!("spec.{field} of this Queue would be lost")), "{error}");
+        assert!(error.contains("v1beta1") && error.contains("move_to_annotation"), "{error}");
+    }
+    assert_eq!(create("new", json!({"replicas": 1, "limit": "1024Mi"})).unwrap(), "");
+    assert!(cluster.patch(QUEUES, "new", &json!({"spec": {"priority": 3}})).is_err());
+    cluster.patch(QUEUES, "old", &json!({"spec": {"size": 2, "priority": 4}})).unwrap();
+    assert!(cluster.patch(QUEUES, "old", &json!({"spec": {"replicas": 2}})).is_err());
+
+    // The installed CRD counts, since it can be newer than the server's.
+    let mut retired = definition;
+    for version in retired["spec"]["versions"].as_array_mut().unwrap() {
+        version["served"] = (version["name"] == "v1").into();
+    }
+    cluster.apply(&retired.to_string()).unwrap();
+    assert_eq!(create("retired", json!({"priority": 3})).unwrap(), "");
+}
+
 /// The converter of the manual.
 #[test]
 #[ignore = "needs a real API server and kubectl"]
@@ -179,7 +215,7 @@ fn object_that_does_not_convert_is_refused_without_a_validator() {
     let _server = serve(&cluster, with_priority("v1"), Webhooks::new().convert::<Queue>("v1beta1", up, strict));
     let error = create_with_kubectl(&cluster, &new_queue("a", json!({"topic": "@daily"}))).unwrap_err();
     assert!(error.contains("this Queue cannot be converted to v1beta1: no macros"), "{error}");
-    create_with_kubectl(&cluster, &new_queue("a", json!({"priority": 3}))).unwrap();
+    create_with_kubectl(&cluster, &new_queue("a", json!({}))).unwrap();
     assert_eq!(cluster.list(OLD_QUEUES).unwrap().len(), 1);
 }
 

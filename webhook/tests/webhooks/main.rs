@@ -23,6 +23,7 @@ mod site;
 mod stacks;
 mod startup;
 mod stored;
+mod survival;
 mod tls;
 
 use informer_core::rng::Rng;

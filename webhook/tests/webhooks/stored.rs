@@ -147,7 +147,7 @@ fn slow_field_that_only_a_newer_crd_keeps_gives_a_warning() {
     let _server =
         serve(&cluster, with_providers(json!({"s3": string})), validating().convert::<Queue>("v1beta1", up, down));
     cluster.apply(&with_providers(json!({"s3": string, "gcs": string})).to_string()).unwrap();
-    let probe = queue("v1", json!({"topic": "probe", "extra": {"s3": "bucket", "gcs": "bucket"}})).to_string();
+    let probe = queue("v1", json!({"topic": "probe", "extra": {"gcs": "bucket"}})).to_string();
     test_support::eventually("the API server uses the newer CRD", || cluster.apply(&probe).is_ok());
     cluster.delete("queues", "a").unwrap();
 

@@ -145,7 +145,8 @@ impl<'a> Printer<'a> {
     fn entry(&self, stage: Stage) -> Result<Value, BoxError> {
         let mut entry = json!({
             "name": format!("{}.{}", stage.name(), self.cluster_name()?), "clientConfig": self.client_config(stage.name())?,
-            "admissionReviewVersions": ["v1"], "sideEffects": "None", "failurePolicy": "Fail", "timeoutSeconds": 10, "rules": [],
+            "admissionReviewVersions": ["v1"], "sideEffects": "None", "failurePolicy": "Fail", "timeoutSeconds": 10,
+            "rules": [unused_rule()],
         });
         let by_name =
             |operator, names| json!({"key": "kubernetes.io/metadata.name", "operator": operator, "values": names});
@@ -154,7 +155,7 @@ impl<'a> Printer<'a> {
         match (stage, &pods.label) {
             (Stage::Mutate | Stage::Validate, _) => self.match_own_kinds(stage, &mut entry)?,
             (Stage::MutatePods, Some(label)) => {
-                entry["rules"] = json!([{"operations": ["CREATE"], "apiGroups": [""], "apiVersions": ["v1"], "resources": ["pods"]}]);
+                entry["rules"] = json!([rule(&["CREATE"], "", "pods", &["v1"])]);
                 if pods.is_label_on_namespace {
                     namespaces.push(json!({"key": label, "operator": "In", "values": ["true"]}));
                     let has_not_opted_out = json!({"key": label, "operator": "NotIn", "values": ["false"]});
@@ -188,9 +189,7 @@ impl<'a> Printer<'a> {
         for kind in self.webhooks.kinds(stage) {
             let definition = self.definition_of(kind)?;
             let mut add_rule = |operations: &[&str], resource: &str, versions: &[&str]| {
-                let rule = json!({
-                    "operations": operations, "apiGroups": [definition.group()], "resources": [resource], "apiVersions": versions,
-                });
+                let rule = rule(operations, definition.group(), resource, versions);
                 if !rules.contains(&rule) {
                     rules.push(rule);
                 }
@@ -218,7 +217,9 @@ impl<'a> Printer<'a> {
             // Comparing two Scales would miss a change from no count to zero.
             expression += " || has(request.subResource)";
         }
-        entry["rules"] = rules.into();
+        if !rules.is_empty() {
+            entry["rules"] = rules.into();
+        }
         entry["matchConditions"] = json!([{"name": "changes-data", "expression": expression}]);
         Ok(())
     }
@@ -278,4 +279,18 @@ impl<'a> Printer<'a> {
     fn secret_name(&self) -> String {
         format!("{}-tls", self.installation.name)
     }
+}
+
+/// An apply replaces the list of rules as a whole. So each states its default `scope`, or a deployer would see a
+/// change.
+fn rule(operations: &[&str], group: &str, resource: &str, versions: &[&str]) -> Value {
+    json!({"operations": operations, "apiGroups": [group], "resources": [resource], "apiVersions": versions, "scope": "*"})
+}
+
+/// The rule of an entry without functions. It matches nothing.
+///
+/// The server does not store an empty list, so every apply of one counts as a change. Leaving out the list would keep
+/// the rules of an earlier release, if another field manager such as Helm owns them too.
+fn unused_rule() -> Value {
+    rule(&["CREATE"], "none.invalid", "none", &["v1"])
 }

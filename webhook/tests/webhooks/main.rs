@@ -16,6 +16,7 @@ mod process;
 #[allow(dead_code, reason = "its main")]
 mod queues;
 mod real;
+mod reapplied;
 mod scale;
 #[path = "../node/site.rs"]
 #[allow(dead_code, reason = "what only the node needs")]

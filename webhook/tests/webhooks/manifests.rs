@@ -57,7 +57,7 @@ fn server_is_labelled_and_the_three_entries_follow_the_watched_namespaces() {
             assert_eq!(entries[1]["namespaceSelector"]["matchExpressions"][1]["values"], json!(["ops", "kube-system"]));
             assert_eq!(print(program, "crds --namespace ops").unwrap(), objects[..1]);
         } else {
-            assert_eq!(entries[1]["rules"], json!([]));
+            assert_eq!(entries[1]["rules"][0]["apiGroups"], json!(["none.invalid"]));
         }
     }
 }

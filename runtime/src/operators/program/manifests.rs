@@ -1,9 +1,12 @@
 //! The objects that install an operator: its CRDs, its account and roles, and its Deployment.
+//!
+//! A second apply of them changes nothing. So they state each default inside a part that an apply replaces as a whole,
+//! and have no empty value that the server omits.
 
 use super::alerts::{self, Component, Target};
 use super::flag_names::FlagNames;
 use super::webhooks::{Installation, WEBHOOK_PORT, server_name};
-use super::{AnyOperator, Program, policies, protection, yaml};
+use super::{AnyOperator, Program, empty_values, policies, protection, yaml};
 use crate::base::guard;
 use crate::client::config::Config;
 use crate::informers::informer::namespaces::checked_names;
@@ -150,12 +153,13 @@ pub fn crds_with<O: AnyOperator>(operator: &O, options: &ManifestOptions) -> Res
         definitions = webhooks.definitions(&Installation::new(program, options, definitions)?)?;
     }
     definitions.iter().try_for_each(check_unconverted_versions)?;
-    Ok(yaml::documents(&kept(program.with_release_mark(definitions)))?)
+    Ok(yaml::documents(&finished(program.with_release_mark(definitions)))?)
 }
 
-/// The CRDs with the annotations that stop deployers from deleting them.
-fn kept(mut definitions: Vec<Value>) -> Vec<Value> {
+/// The CRDs as the server stores them, with the annotations that stop deployers from deleting them.
+fn finished(mut definitions: Vec<Value>) -> Vec<Value> {
     for definition in &mut definitions {
+        empty_values::remove_from(definition);
         protection::keep(definition);
     }
     definitions
@@ -257,7 +261,7 @@ impl<'a> Printer<'a> {
             return Err(self.missing_namespace(reason));
         }
         if !self.options.omits_definitions {
-            objects.extend(kept(self.definitions.clone()));
+            objects.extend(finished(self.definitions.clone()));
             for crd in self.definitions.iter().filter_map(|definition| definition["metadata"]["name"].as_str()) {
                 objects.extend(protection::policy(crd, &self.name, &self.labels()));
             }
@@ -466,7 +470,11 @@ impl<'a> Printer<'a> {
         let secret = &self.secret;
         let variable = |name| json!({"name": name, "valueFrom": {"secretKeyRef": {"name": secret, "key": name}}});
         let mut variables = Vec::from_iter(self.options.variables.iter().map(variable));
-        variables.extend(self.options.log_filter.iter().map(|filter| json!({"name": "RUST_LOG", "value": filter})));
+        variables.extend(self.options.log_filter.as_deref().map(|filter| match filter {
+            // The server stores no empty value, so a deployer would see a change at every apply.
+            "" => json!({"name": "RUST_LOG"}),
+            _ => json!({"name": "RUST_LOG", "value": filter}),
+        }));
         if !variables.is_empty() {
             container["env"] = variables.into();
         }

@@ -14,6 +14,8 @@ mod alerts;
 #[cfg(feature = "main")]
 mod command_line;
 #[cfg(feature = "main")]
+mod empty_values;
+#[cfg(feature = "main")]
 mod flag_names;
 mod heartbeat;
 #[cfg(feature = "main")]

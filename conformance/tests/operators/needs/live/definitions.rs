@@ -130,16 +130,10 @@ fn definitions_in(path: &Path) -> Vec<Value> {
     parsed.filter(|definition| definition["spec"]["versions"].is_array()).collect()
 }
 
-/// kubectl prints `0.0` as `0`.
-fn is_same(a: &Value, b: &Value) -> bool {
-    match (a, b) {
-        (Value::Object(a), Value::Object(b)) => {
-            a.len() == b.len() && a.iter().all(|(name, a)| b.get(name).is_some_and(|b| is_same(a, b)))
-        }
-        (Value::Array(a), Value::Array(b)) => a.len() == b.len() && a.iter().zip(b).all(|(a, b)| is_same(a, b)),
-        (Value::Number(a), Value::Number(b)) => a.as_f64() == b.as_f64(),
-        _ => a == b,
-    }
+/// The spec that the server would store for a CRD.
+fn stored_spec(definition: &str) -> Value {
+    let stored = kubectl("apply --server-side --dry-run=server --output json -f -", definition);
+    serde_json::from_str::<Value>(&stored).unwrap()["spec"].take()
 }
 
 /// Prints each CRD in the YAML files under the folder `INFORMER_CRDS`, installs it, and checks each version against itself.
@@ -168,14 +162,11 @@ fn slow_published_crds_give_no_false_alarm() {
         });
         let printed = manifests(&operator, &in_namespace("default"));
         let printed = printed.split("\n---\n").next().unwrap();
-        let read: Value =
-            serde_json::from_str(&kubectl("create --dry-run=client --validate=false --output json -f -", printed))
-                .unwrap();
         let mut marked = definition.clone();
         informer_core::__private::needs::mark_release(&mut marked, "published", "1");
         assert!(
-            is_same(&read["spec"], &marked["spec"]),
-            "kubectl reads another {} than was printed",
+            stored_spec(printed) == stored_spec(&marked.to_string()),
+            "printing has changed {}",
             definition["metadata"]["name"]
         );
         kubectl("apply --server-side -f -", printed);

@@ -518,20 +518,20 @@ mod tests {
 
     #[test]
     fn earlier_objects_come_first_and_round_trip() {
-        let deleted = Obj::new(Key::new("web", "c"), Uid::new("deleted"), Version::new("3"), 3);
-        let saved = saved().with_earlier(Vec::from([deleted]));
+        let replaced = Obj::new(Key::new("web", "a"), Uid::new("u"), Version::new("3"), 3);
+        let saved = saved().with_earlier(Vec::from([replaced]));
         let mut lines: Vec<String> = saved.lines(|value| Ok(value.to_string())).collect::<Result<_, _>>().unwrap();
         assert!(lines[0].ends_with(r#""objects":3,"earlier":1}"#), "{}", lines[0]);
 
         let mut again = read("numbers", &lines).unwrap();
-        assert_eq!(format!("{:?} {:?}", again.take_earlier(), again.objects()), "[web/c@3] [web/a@7, web/b@8]");
+        assert_eq!(format!("{:?} {:?}", again.take_earlier(), again.objects()), "[web/a@3] [web/a@7, web/b@8]");
 
         // A reader that does not know the field must end with the cached objects.
         lines[0] = lines[0].replace("earlier", "unknown");
         let (objects, version) = read("numbers", &lines).unwrap().into_parts();
         let mut store = Store::new(1);
         store.preload(objects, version);
-        assert_eq!(**store.get("web/b").unwrap(), 8);
+        assert_eq!(**store.get("web/a").unwrap(), 7);
 
         lines[0] = lines[0].replace(r#""unknown":1"#, r#""earlier":4"#);
         let error = read("numbers", &lines).unwrap_err().to_string();

@@ -52,14 +52,18 @@ pub(crate) fn selectable_fields(kind: &str) -> Vec<String> {
     parts.chain(fields.split_whitespace().map(str::to_owned)).collect()
 }
 
-/// Fills in the defaults of Deployments, Services, Secrets and Namespaces, the `replicas` of other workloads, and the
-/// zeros of every status.
+/// Fills in the defaults of Deployments, Services, Secrets, Namespaces and NetworkPolicies, the `replicas` of other
+/// workloads, both names of a Pod's service account, and the zeros of every status.
 pub(crate) fn set_defaults(kind: &str, object: &mut Value, schema: Schema<'_>) {
     if matches!(kind, "apps.Deployment" | "core.Service" | "core.Secret") {
         fill_defaults(object, schema);
     }
     status::fill_zeros(object, schema);
+    if let Some(pod) = pod_spec(kind).and_then(|pointer| object.pointer_mut(pointer)) {
+        alias_service_account(pod);
+    }
     match kind {
+        "networking.NetworkPolicy" => default_network_policy(object),
         "core.Namespace" => label_namespace(object),
         "apps.Deployment" => {
             if let Some(strategy) = object.pointer_mut("/spec/strategy").filter(|it| it["type"] == "RollingUpdate") {
@@ -88,6 +92,43 @@ pub(crate) fn set_defaults(kind: &str, object: &mut Value, schema: Schema<'_>) {
             }
         }
         _ => {}
+    }
+}
+
+/// Where an object of this kind has the spec of a Pod.
+fn pod_spec(kind: &str) -> Option<&'static str> {
+    match kind {
+        "apps.Deployment" | "apps.StatefulSet" | "apps.DaemonSet" | "apps.ReplicaSet" => Some("/spec/template/spec"),
+        "batch.Job" | "core.ReplicationController" => Some("/spec/template/spec"),
+        "batch.CronJob" => Some("/spec/jobTemplate/spec/template/spec"),
+        "core.Pod" => Some("/spec"),
+        _ => None,
+    }
+}
+
+/// `serviceAccount` is the older name of `serviceAccountName`, which wins if both are set.
+fn alias_service_account(pod: &mut Value) {
+    let names = ["serviceAccountName", "serviceAccount"];
+    if let Some(account) = names.iter().find_map(|name| pod.get(name)).cloned() {
+        for name in names {
+            pod[name] = account.clone();
+        }
+    }
+}
+
+/// The types follow from the rules only while they are unset, so a later rule does not change them.
+fn default_network_policy(policy: &mut Value) {
+    default(policy, "spec", json!({}));
+    let Some(spec) = policy.get_mut("spec") else { return };
+    let types = if items(&spec["egress"]).is_empty() { json!(["Ingress"]) } else { json!(["Ingress", "Egress"]) };
+    default(spec, "policyTypes", types);
+    default(spec, "podSelector", json!({}));
+    for direction in ["/ingress", "/egress"] {
+        for rule in items_mut(spec, direction) {
+            for port in items_mut(rule, "/ports") {
+                default(port, "protocol", "TCP".into());
+            }
+        }
     }
 }
 

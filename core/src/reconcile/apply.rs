@@ -25,6 +25,7 @@ use super::rollout::AskRollout;
 use super::rollout_reports::warn_of_unstaged_change;
 use super::stuck_pod::ReplaceStuckPod;
 use crate::controller::ending::WAITING_INTERVAL;
+use crate::operator::Readiness;
 use crate::operator::children::{Alteration, Applied, Apply, ApplyEvent, ApplyFailure, ApplyMode, ApplyRequest};
 use crate::operator::children::{ApplyResponse, ApplyStep, CacheEntry, Child, ChildObject, Parent};
 use crate::operator::children::{PatchFormat, Purpose, Refusal, Setting};
@@ -252,6 +253,9 @@ impl<'a> ApplyChild<'a> {
             ApplyEvent::Adopted(reason) => machine.child_changed(ChildEffect::Adopted, kind, key, reason),
             ApplyEvent::Repaired(reason) => machine.child_changed(ChildEffect::Repaired, kind, key, reason),
             ApplyEvent::Recreated(reason) => machine.child_changed(ChildEffect::Recreated, kind, key, reason),
+            ApplyEvent::PolicyTypesCorrected(message) => {
+                machine.run.warn_later(Readiness::failed("PolicyTypesCorrected", message));
+            }
             ApplyEvent::Rewritten(rival) => {
                 machine.notify(Notice::ChildRewritten { kind: self.id.kind, key: key.clone(), rival });
             }

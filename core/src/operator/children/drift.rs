@@ -2,7 +2,7 @@
 //!
 //! Another marker is certain drift. With the same marker, `managedFields` show whether we still own what we apply,
 //! which is the [`Coverage`]. Where they leave that open, the generation of the last [`Verified`] state decides. The
-//! values of a Secret are compared too.
+//! values of a Secret are compared too, and so are the [implied](super::implied) fields.
 
 use super::coverage::{Coverage, coverage};
 use super::desired::Desired;
@@ -36,6 +36,9 @@ impl Desired {
         }
         if self.is_create_only() {
             return Drift::None;
+        }
+        if self.has_outdated_implied(parent, live) {
+            return Drift::Certain;
         }
         let verified = verified.filter(|then| then.fingerprint == self.fingerprint);
         let verified_generation = verified.and_then(|then| then.generation);

@@ -1,5 +1,8 @@
 //! Applies and prunes children.
 //!
+//! After any sequence of specs, and of edits by others, an exact part equals that of a new parent with the last spec,
+//! or `Ready` says why not. Released fields and the values that the server allocates are exempt.
+//!
 //! [`Apply`] is the state machine of one call. It asks [`step`] which write, if any, the stored object needs.
 //! [`leftover`] decides about the children that are no longer applied.
 //!
@@ -9,6 +12,7 @@
 //! | Term | Meaning |
 //! |---|---|
 //! | [exact] part | A part in which others may add nothing. What they have added there is removed. |
+//! | [implied] field | A field that the server derives from another one, but only while it is unset |
 //! | [marker] | The annotation `informer-child`, which names a child's parent, field manager and content hash |
 //! | [distant] child | A child of a namespaced parent outside that parent's namespace |
 //! | [note] | An annotation of the parent, with what must be known about a child when that does not exist |
@@ -34,6 +38,7 @@ mod exact;
 mod fight;
 mod former_parent;
 mod immutable;
+mod implied;
 mod inherited;
 mod leftover;
 mod marker;

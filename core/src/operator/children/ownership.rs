@@ -43,7 +43,7 @@ impl Ownership {
     pub(super) fn take_over(&mut self, body: &Value, parent: &Parent, relation: &Relation<'_>) {
         let repairer = parent.repair_manager();
         let creator = if *relation == Relation::Unowned { self.creator(body) } else { None };
-        let (authors, others): (Vec<_>, _) = mem::take(&mut self.others).into_iter().partition(|entry| {
+        let (mut authors, others): (Vec<_>, _) = mem::take(&mut self.others).into_iter().partition(|entry| {
             let entry = FieldsEntry(entry);
             let is_creator = entry.manager() == creator.as_deref();
             let is_author = is_creator || entry.is_of(&repairer) || is_predecessor(entry, parent, relation);
@@ -54,6 +54,10 @@ impl Ownership {
             return;
         }
 
+        // A repair may own the default of a field that we state. Owning that field would hide that it needs an apply.
+        for entry in authors.iter_mut().filter(|entry| FieldsEntry(entry).is_of(&repairer)) {
+            entry["fieldsV1"] = FieldSet(FieldsEntry(entry).fields()).unstated(body);
+        }
         let taken_entry = json!({"fieldsV1": inheritable_fields(&authors)});
         let mut set = union([&self.ours, &taken_entry]);
         // `union` takes an empty set for a leaf, and so adds ".", by which we would own the object itself.

@@ -28,7 +28,7 @@ pub(super) const MUST_NOT_EXIST: &str = "9223372036854775807";
 pub(super) const ANCHOR: &str = "generateName";
 
 /// The two names of one field of a Pod.
-const SERVICE_ACCOUNT: [&str; 2] = ["serviceAccountName", "serviceAccount"];
+pub(super) const SERVICE_ACCOUNT: [&str; 2] = ["serviceAccountName", "serviceAccount"];
 
 /// What is known about the stored object.
 #[derive(Clone, Debug)]
@@ -143,6 +143,7 @@ impl Desired {
 
     fn step_to_create(&self, facts: &Facts<'_>) -> ChildStep {
         let mut body = self.new_object(facts.carried);
+        self.state_implied(&mut body, &Value::Null);
         facts.annotate(&mut body);
         add_anchor(&mut body);
         body["metadata"]["resourceVersion"] = MUST_NOT_EXIST.into();
@@ -308,6 +309,7 @@ impl Desired {
             released.initialize_new_items(&mut body, self.initial(), live);
             released.preserve(&mut body, live, &owned);
         }
+        self.state_implied(&mut body, live);
         facts.annotate(&mut body);
         if text(&live["metadata"][ANCHOR]).is_empty() {
             add_anchor(&mut body);

@@ -186,6 +186,8 @@ pub enum ApplyEvent {
     Adopted(String),
     /// These fields of other clients were removed.
     Repaired(String),
+    /// A NetworkPolicy has another effect, although its rules are the same. Record this as an Event.
+    PolicyTypesCorrected(String),
     /// The object was deleted, for this reason.
     Recreated(String),
     /// The child is written again and again. Describes the rival, if there is one.

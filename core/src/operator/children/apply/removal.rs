@@ -67,7 +67,10 @@ impl Apply<'_> {
             return self.succeed(ChildObject::Response(response));
         }
         let Ok(object) = parse_value(&response) else { return ApplyStep::Fail(ApplyFailure::BadResponse) };
+        self.report_policy_types(&object);
         self.stored = Stored::Read(object);
+        // What was a default of the earlier contents need not be one of these.
+        self.history.memory.exactness = Exactness::InDoubt;
         self.begin_removal(Moment::AfterApply).unwrap_or_else(|| self.return_stored())
     }
 
@@ -96,6 +99,12 @@ impl Apply<'_> {
             (RemovalState::Checking(removal), Err(refusal)) if refusal.is_judgement() => self.removal_refused(&removal),
             (_, Err(_)) => ApplyStep::Fail(ApplyFailure::Request),
         }
+    }
+
+    /// Call it with the response to a write, before that replaces the stored object.
+    fn report_policy_types(&mut self, after: &Value) {
+        let correction = self.desired.corrected_policy_types(self.stored(), after);
+        self.events.extend(correction.map(ApplyEvent::PolicyTypesCorrected));
     }
 
     /// The contents of a finished Job stay.
@@ -195,6 +204,7 @@ impl Apply<'_> {
             self.progress.has_removed = true;
             self.events.push(ApplyEvent::Repaired(format!("removed {} from an exact part", additions.describe())));
         }
+        self.report_policy_types(&live);
         self.count_write(Some(rival), Rewrites::add);
         if moment != Moment::AfterApply {
             return self.decide_on(Stored::Read(live));

@@ -9,6 +9,7 @@
 //! | is still ours, because we have stated it before | left to the apply, if one follows |
 //! | cannot be a default: its kind [has none there](is_never_default), or it is a further item in a list that we state | an addition |
 //! | has another owner | an addition, or a default that was recorded with that client's write, as in a restore |
+//! | is a Pod template's service account, of whose two names we state neither | an addition, or admission's |
 //! | is any other | kept, because it may be a default |
 //!
 //! An atomic list or map that we state is one value. A client that adds to it takes it from us, which is drift.
@@ -18,11 +19,12 @@ use super::path::{Path, PathSegment, describe_path, elements, ends_at_item, name
 use super::place::{Merge, Place};
 use crate::operator::children::desired::Desired;
 use crate::operator::children::exact::{Exact, is_never_default};
+use crate::operator::children::implied::pod_template_spec;
 use crate::operator::children::parent::Parent;
 use crate::operator::children::rival::Rival;
-use crate::operator::children::step::guarded;
+use crate::operator::children::step::{SERVICE_ACCOUNT, guarded};
 use crate::operator::fieldset::{FieldOwners, FieldSet, item_element, pair};
-use crate::operator::json::{difference, hash, items, managed_fields, members, union};
+use crate::operator::json::{difference, hash, is_empty, items, managed_fields, members, union};
 use crate::operator::view::{FieldsEntry, metadata, type_of};
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -106,10 +108,14 @@ impl Additions {
 
     /// True if a removal that leaves `after` takes one of them away, or replaces another client's value.
     ///
-    /// A value without an owner does not count as replaced, because a webhook may give it another one each time.
+    /// A value without an owner counts as replaced only by a possible default, because a webhook may give it another
+    /// one each time.
     pub(in crate::operator::children) fn are_reduced_to(&self, after: &Additions) -> bool {
-        let left: BTreeMap<_, _> = after.0.iter().map(|addition| (&addition.name, addition.value)).collect();
-        self.0.iter().any(|it| left.get(&it.name).is_none_or(|value| it.has_owner && *value != it.value))
+        let left: BTreeMap<_, _> = after.0.iter().map(|addition| (&addition.name, addition)).collect();
+        let is_replaced = |old: &Addition, new: &Addition| {
+            new.value != old.value && (old.has_owner || (new.may_be_default && !old.may_be_default))
+        };
+        self.0.iter().any(|old| left.get(&old.name).is_none_or(|new| is_replaced(old, new)))
     }
 
     /// The client that has added them to `live`.
@@ -188,10 +194,40 @@ impl Finder<'_> {
     }
 
     fn visit_fields(&mut self, stated: &Value, place: Place<'_>) {
+        let earlier = self.found.len();
         for (name, _) in members(place.at.live).filter(|(_, value)| !value.is_null()) {
             self.below(PathSegment::Field(name.clone()), |finder| {
                 finder.visit(&stated[name], place.field(name), false)
             });
+        }
+        if place.at.live["containers"].is_array() && self.desired.is_built_in() {
+            self.add_account(stated, place, earlier);
+        }
+    }
+
+    /// Adds the names of a service account that have no owner. `place` is the spec of a Pod, whose additions follow the
+    /// `earlier` ones.
+    ///
+    /// The server copies each name to the other. So they go only together, and both stay without an owner if a client
+    /// stops applying one. A template has no default account.
+    fn add_account(&mut self, stated: &Value, place: Place<'_>, earlier: usize) {
+        let pod = names(&self.path);
+        let is_removable = SERVICE_ACCOUNT.map(|name| {
+            let is_released = self.desired.releases_any_of(&[&pod[..], &[name]].concat());
+            let at = place.field(name).at;
+            !at.live.is_null() && is_empty(&stated[name]) && !at.ours.owns_any() && !is_released
+        });
+        let is_found = SERVICE_ACCOUNT.map(|name| {
+            self.found[earlier..].iter().any(|addition| names(&addition.path) == [&pod[..], &[name]].concat())
+        });
+        let is_in_exact_template = pod_template_spec(self.desired.body()) == Some(&pod[..])
+            && self.desired.is_exact_at(&[&pod[..], &SERVICE_ACCOUNT[..1]].concat());
+        let is_unwanted = is_found.contains(&true) || (is_in_exact_template && is_removable == [true, true]);
+
+        for (index, name) in SERVICE_ACCOUNT.into_iter().enumerate() {
+            if is_unwanted && is_removable[index] && !is_found[index] {
+                self.below(PathSegment::Field(name.into()), |finder| finder.add(place.field(name), true));
+            }
         }
     }
 

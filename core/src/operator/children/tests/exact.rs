@@ -247,3 +247,39 @@ fn exact_option_is_refused_where_it_cannot_work() {
     assert!(SharedFields::new(plain().shared().exact("/spec"), &parent(), KINDS.iter()).is_err());
     assert!(Desired::new(plain().exact("/metadata/labels").exact("/spec/list/a"), &parent(), KINDS.iter()).is_ok());
 }
+
+#[test]
+fn exact_removal_that_leaves_a_default_in_a_stated_field_is_followed_by_an_apply() {
+    let desired = desired(child(json!({"spec": {"surge": 2}})));
+    let mut live = merged(applied(&desired, json!({})), &json!({"spec": {"surge": "25%", "type": "default"}}));
+    add_entry(&mut live, entry("my operator-repair", "Update", json!({"f:spec": {"f:surge": {}, "f:type": {}}})));
+    let ChildStep::Patch(takeover) = step(&desired, &live) else { panic!("the repair's fields were not taken over") };
+    merge(&mut live, &takeover);
+    assert!(matches!(step(&desired, &live), ChildStep::Apply(_)));
+}
+
+#[test]
+fn exact_template_loses_an_account_without_an_owner_unless_admission_sets_it_or_it_is_released() {
+    fn set_account(deployment: &mut Value) {
+        let account = json!({"serviceAccountName": "admin", "serviceAccount": "admin"});
+        merge(&mut deployment["spec"]["template"]["spec"], &account);
+    }
+    let stays = |options: fn(Child) -> Child, is_from_admission: bool| {
+        let mut server = Server::new(Resource::namespaced("apps", "v1", "deployments", "Deployment"), |_, _| None);
+        let web = options(server.child(json!({"spec": {"template": {"spec": {"containers": []}}}})));
+        server.apply(web.clone()).unwrap();
+        set_account(&mut server.child);
+        if is_from_admission {
+            server.mutation = Box::new(|new, _| set_account(new));
+        }
+        server.restart_controller();
+        let applied = server.apply(web).unwrap();
+        let stays = server.child["spec"].to_string().contains("serviceAccount");
+        assert!(!applied.is_contested && applied.was_changed != stays);
+        stays
+    };
+    assert!(!stays(|web| web.exact("/spec"), false));
+    assert!(stays(|web| web.exact("/spec"), true));
+    assert!(stays(|web| web.exact("/spec/template/spec/containers"), false));
+    assert!(stays(|web| web.exact("/spec").release("/spec/template/spec/serviceAccountName"), false));
+}

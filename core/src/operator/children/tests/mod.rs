@@ -4,6 +4,7 @@ mod adoption;
 mod copies;
 mod exact;
 mod fights;
+mod implied;
 mod lifetimes;
 mod note_room;
 mod ownership;

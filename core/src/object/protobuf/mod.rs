@@ -9,6 +9,8 @@ mod de;
 mod fields;
 mod node;
 mod omitted;
+#[cfg(feature = "operator")]
+mod pointer;
 pub(crate) mod reader;
 mod schema;
 #[cfg(feature = "protobuf")]
@@ -22,6 +24,8 @@ mod timestamp;
 mod validate;
 
 pub use fields::{FieldReport, UnknownField};
+#[cfg(feature = "operator")]
+pub(crate) use pointer::Mismatch;
 
 use super::projection::inspect::Inspector;
 use super::{DecodeError, Object, Resource};

@@ -4,21 +4,25 @@
 
 use super::bodies::{Bodies, is_aggregated, is_secret};
 use super::child::{Child, Dependents, Options};
+use super::clone::{AsRead, as_clone, source_uid};
 use super::coverage::is_built_in;
 use super::distant::{check_distant_child, namespace_reference};
 use super::exact::Exact;
 use super::immutable::{ImmutableField, Pointer};
 use super::inherited::{Inherited, InheritedKey};
+use super::known_fields::check_known;
 use super::marker::{ANNOTATION, OWN_ANNOTATIONS};
 use super::note::NOTE_PREFIX;
 use super::parent::Parent;
 use super::policy::{Lifetime, Policy, Updates};
 use super::release::Released;
 use super::rendered::Rendered;
+use super::unset_labels::check_selectors;
 use crate::object::{Key, OwnerReference, Resource};
 use crate::operator::json::{hash, items, members, normalize, normalize_numbers, remove, text};
 use crate::operator::view::{MetadataView, WorkloadView, metadata, type_of};
 use crate::selector::LabelSelector;
+use alloc::boxed::Box;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -66,6 +70,8 @@ pub struct Desired {
     pub(super) named_fields: Vec<ImmutableField>,
     /// `None` unless the child has a tracking key or a note of its parent.
     pub(super) inherited: Option<Inherited>,
+    /// Set while the child counts as a [clone](super::clone).
+    pub(super) as_read: Option<Box<AsRead>>,
     pub(super) rendered: Rendered,
 }
 
@@ -87,14 +93,29 @@ impl Desired {
         kinds: impl Iterator<Item = &'a Resource>,
         namespace_uid: &dyn Fn(&Resource) -> Result<String, String>,
     ) -> Result<(Self, &'a Resource), String> {
-        let mut body = child.body?;
-        let mut policy = Policy::parse(&child.options, &body)?;
-        normalize_child(&mut body, policy);
+        let body = child.body?;
         let resource = resource(&body, kinds)?;
+        let complete = |body| Desired::complete(body, &child.options, parent, resource, namespace_uid);
+        let Some(uid) = source_uid(&body).map(String::from) else { return Ok((complete(body)?, resource)) };
+        let clone = complete(as_clone(body.clone()))?;
+        // As it was read, it is invalid if it has another controlling owner. Such an object is never written anyway.
+        let as_read = complete(body).ok().map(|desired| Box::new(AsRead { uid, desired }));
+        Ok((Desired { as_read, ..clone }, resource))
+    }
+
+    fn complete(
+        mut body: Value,
+        options: &Options,
+        parent: &Parent,
+        resource: &Resource,
+        namespace_uid: &dyn Fn(&Resource) -> Result<String, String>,
+    ) -> Result<Self, String> {
+        let mut policy = Policy::parse(options, &body)?;
+        normalize_child(&mut body, policy)?;
         let key = any_key(metadata(&body), resource, parent.key.namespace())?;
         policy.is_distant = parent.is_distant_from(&key);
         let namespace_owner = if policy.is_distant {
-            let uid = namespace_uid(resource).and_then(|uid| check_distant_child(parent, &child.options).map(|()| uid));
+            let uid = namespace_uid(resource).and_then(|uid| check_distant_child(parent, options).map(|()| uid));
             Some(namespace_reference(
                 parent,
                 &uid.map_err(|why| outside(resource, &key, parent.key.namespace(), &why))?,
@@ -116,16 +137,17 @@ impl Desired {
         let spec = body.get_mut("spec").filter(|_| policy.runs_once);
         let ttl = spec.and_then(|spec| remove(spec, "ttlSecondsAfterFinished"));
 
-        let released = released(&body, &child.options)?;
-        let exact = exact(&body, &child.options, policy)?;
-        let named_fields = named_fields(&body, &child.options)?;
+        let released = released(&body, options)?;
+        let exact = exact(&body, options, policy)?;
+        let named_fields = named_fields(&body, options)?;
+        check_pointers(&body, options, resource)?;
         let with_inherited_keys = (!inherited_keys.is_empty()).then(|| body.clone());
         let (bodies, fingerprint) = Bodies::new(body, policy, &released, parent);
         let inherited =
             with_inherited_keys.map(|object| Inherited { keys: inherited_keys, object, content_hash: bodies.hash() });
-        let desired = Desired {
+        Ok(Desired {
             key,
-            fingerprint: fingerprint? ^ scope_of_removals(&exact, &child.options),
+            fingerprint: fingerprint? ^ scope_of_removals(&exact, options),
             selector: None,
             lease: None,
             namespace_owner,
@@ -135,13 +157,16 @@ impl Desired {
             ttl,
             named_fields,
             inherited,
+            as_read: None,
             rendered: Rendered::new(bodies),
-        };
-        Ok((desired, resource))
+        })
     }
 
     /// Treats the child as if it had `Child::outlive_parent`. Call it before the child is rendered.
     pub(crate) fn outlive_parent(&mut self, parent: &Parent) -> Result<(), String> {
+        if let Some(as_read) = &mut self.as_read {
+            as_read.desired.outlive_parent(parent)?;
+        }
         self.policy.lifetime = Lifetime::OutlivesParent;
         let mut body = self.initial().clone();
         let with_inherited_keys = self.inherited.as_mut().map(|inherited| &mut inherited.object);
@@ -271,14 +296,20 @@ impl Desired {
     }
 }
 
-fn normalize_child(body: &mut Value, policy: Policy) {
+fn normalize_child(body: &mut Value, policy: Policy) -> Result<(), String> {
+    // Only a custom kind can store a null, and give it a meaning.
+    if !policy.keeps_nulls || is_built_in(body) {
+        check_selectors(body)?;
+    }
     if !policy.keeps_nulls {
-        return normalize(body);
+        normalize(body);
+        return Ok(());
     }
     normalize_numbers(body);
     if let Some(metadata) = body.get_mut("metadata") {
         normalize(metadata);
     }
+    Ok(())
 }
 
 /// The fields that are left to other clients: those that the options name, and those that are released by default.
@@ -331,6 +362,21 @@ fn named_fields(body: &Value, options: &Options) -> Result<Vec<ImmutableField>, 
         Ok(ImmutableField::named(pointer))
     };
     options.immutable.iter().map(parse).collect()
+}
+
+/// Fails if an option names a field that the kind cannot have. Such an option would do nothing.
+fn check_pointers(body: &Value, options: &Options, resource: &Resource) -> Result<(), String> {
+    let check = |text: &str| check_known(&Pointer::new(&stored_pointer(text, body)), resource, body);
+    for text in &options.released {
+        check(text).map_err(|why| format!("cannot release {text:?}: {why}"))?;
+    }
+    for text in &options.exact {
+        check(text).map_err(|why| format!("cannot make {text:?} exact: {why}"))?;
+    }
+    for text in &options.immutable {
+        check(text).map_err(|why| format!("cannot name {text:?} as immutable: {why}"))?;
+    }
+    Ok(())
 }
 
 /// A Secret's `stringData` has been moved to `data`.

@@ -27,6 +27,7 @@ mod candidates;
 mod carry;
 mod child;
 mod churn;
+mod clone;
 mod coverage;
 mod created;
 mod deletion;
@@ -40,6 +41,7 @@ mod former_parent;
 mod immutable;
 mod implied;
 mod inherited;
+mod known_fields;
 mod leftover;
 mod marker;
 mod memory;
@@ -63,6 +65,7 @@ mod step;
 #[cfg(test)]
 mod tests;
 mod tracking;
+mod unset_labels;
 mod withdrawal;
 mod zero_replicas;
 

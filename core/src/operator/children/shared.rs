@@ -10,6 +10,7 @@ use super::leftover::Leftover;
 use super::marker::{Marker, OWN_ANNOTATIONS};
 use super::parent::Parent;
 use super::step::guarded;
+use super::unset_labels::check_selectors;
 use crate::object::{DynamicObject, Key, Resource};
 use crate::operator::fieldset::{FieldSet, field_element};
 use crate::operator::json::{hash, is_empty, is_leaf, items, managed_fields, members, normalize, remove};
@@ -55,6 +56,7 @@ impl SharedFields {
             return Err("shared takes no other option than keep".into());
         }
         let mut body = child.body?;
+        check_selectors(&body)?;
         normalize(&mut body);
         let resource = resource(&body, kinds)?;
         let metadata = metadata(&body);

@@ -3,7 +3,7 @@
 
 use super::state::AdoptionState;
 use super::{Apply, ApplyEvent, ApplyFailure, ApplyMode, ApplyRequest, ApplyStep, PatchFormat, State};
-use crate::object::Version;
+use crate::object::{UidRef, Version};
 use crate::operator::children::inherited::InheritedKey;
 use crate::operator::children::marker::content_hash;
 use crate::operator::children::relation::Relation;
@@ -32,6 +32,7 @@ impl Apply<'_> {
             return ApplyStep::Fail(failure);
         }
 
+        self.desired.recognize_source(UidRef::of(metadata(self.stored.object()).uid().unwrap_or_default()));
         // Which of its parent's tracking keys the child gets depends on those that it has.
         self.desired.render_for(self.setting.parent, Baseline::of(self.stored.object()));
         if self.may_hide_inherited_keys() {

@@ -127,6 +127,9 @@ impl<'a> Apply<'a> {
     /// Decides from the cache, unless that is known to be behind.
     pub fn start(&mut self, now: Time, cached: CacheEntry<'_>) -> ApplyStep {
         self.now = now;
+        if let CacheEntry::Present { uid, .. } = &cached {
+            self.desired.recognize_source(*uid);
+        }
         if self.is_unchanged(&cached) {
             return self.succeed(ChildObject::Cached);
         }

@@ -42,7 +42,7 @@ impl Pointer {
     }
 
     /// The selected value, with a list or a map for each `*`. Null if there is none.
-    pub(super) fn select(&self, object: &Value) -> Value {
+    pub(in crate::operator::children) fn select(&self, object: &Value) -> Value {
         select(object, &self.0)
     }
 

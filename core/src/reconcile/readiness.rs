@@ -25,9 +25,22 @@ use crate::operator::children::is_workload;
 use crate::operator::readiness::{CombinedReadiness, NOT_APPLIED};
 use alloc::vec::Vec;
 
+/// Which children count.
+#[derive(Clone, Copy, PartialEq)]
+enum Counted {
+    All,
+    /// Those that are cached with their status. That is enough to report the failure of a child in an Event.
+    WithStatus,
+}
+
 impl Machine<'_> {
     pub(super) fn readiness(&self) -> Result<Readiness, Failure> {
-        self.run.readiness(self.caches, &self.parent.key, &self.parent.reference.uid, &self.parent.manager)
+        let Machine { caches, parent, rules, .. } = *self;
+        let is_needed = rules.readiness_reader(caches.fleet().is_some()).is_some();
+        let counted = if is_needed { Counted::All } else { Counted::WithStatus };
+        let children =
+            self.run.combine_children(caches, &parent.key, &parent.reference.uid, &parent.manager, counted)?;
+        Ok(self.run.override_children(children))
     }
 
     /// The parent's cached children of the chosen kinds that this reconcile has not applied, sorted by kind and key.
@@ -42,31 +55,43 @@ impl Machine<'_> {
 impl Reconcile {
     /// Implements `cx.readiness`, for the parent with this `key` and `uid`.
     pub fn readiness(&self, caches: &dyn Caches, key: &Key, uid: &str, manager: &str) -> Result<Readiness, Failure> {
-        let children = self.combine_children(caches, key, uid, manager)?;
+        Ok(self.override_children(self.combine_children(caches, key, uid, manager, Counted::All)?))
+    }
+
+    /// The readiness of the `children`, unless the rest of the reconcile overrides it.
+    fn override_children(&self, children: Readiness) -> Readiness {
         if let Some(unfinished) = self.unfinished() {
             // A parent that waits in a rollout says what it lacks, even if a child has failed.
             let reports_failed_child = children.is_failed() && !self.awaits_rollout();
-            return Ok(if reports_failed_child { children } else { unfinished });
+            return if reports_failed_child { children } else { unfinished };
         }
         match self.stall() {
             // Nobody must be advised to delete a leftover child while its replacement does not work.
-            Some(stall) if children.is_ready() => Ok(stall),
-            Some(_) | None => Ok(children),
+            Some(stall) if children.is_ready() => stall,
+            Some(_) | None => children,
         }
     }
 
     /// Combines the readiness of the children. Their order decides which child the message names.
     ///
     /// Judging a child can also schedule the parent's next run, so a failed child does not end the loops.
-    fn combine_children(&self, caches: &dyn Caches, key: &Key, uid: &str, manager: &str) -> Result<Readiness, Failure> {
+    fn combine_children(
+        &self,
+        caches: &dyn Caches,
+        key: &Key,
+        uid: &str,
+        manager: &str,
+        counted: Counted,
+    ) -> Result<Readiness, Failure> {
+        let is_counted = |id: &ChildRef| counted == Counted::All || !caches.kind(id.kind).is_metadata_only();
         let mut all = CombinedReadiness::default();
         let mut add = |id: &ChildRef, readiness: Readiness| all.add(key, caches.resource(id), &id.key, &readiness);
-        for child in self.children.applied() {
+        for child in self.children.applied().iter().filter(|child| is_counted(&child.id)) {
             add(&child.id, caches.readiness(child)?);
         }
 
         // A skipped child is not written, but the parent still wants it.
-        for id in self.children.only_skipped() {
+        for id in self.children.only_skipped().filter(|id| is_counted(id)) {
             match self.children.skipped_state(caches, id) {
                 Some(child) => add(id, caches.readiness(&child)?),
                 None => add(id, Readiness::in_progress("Missing", "it does not exist")),

@@ -3,6 +3,7 @@
 use crate::object::{Key, Resource};
 use crate::operator::children::{Retention, is_built_in_group};
 use crate::operator::installation::Installation;
+use crate::operator::readiness::{Judge, ReadinessRule};
 use crate::time::Duration;
 use alloc::format;
 use alloc::string::String;
@@ -144,6 +145,33 @@ impl Rules {
     /// True if each reconcile ends with a write of the condition `Ready`. That of a built-in kind is the cluster's.
     pub fn writes_ready(&self) -> bool {
         self.policy.ready_type.is_some() && (self.policy.owns_condition || !is_built_in_group(&self.parents.group))
+    }
+
+    /// What needs the readiness of every child, if anything does.
+    pub(super) fn readiness_reader(&self, has_rollout: bool) -> Option<&'static str> {
+        if has_rollout { Some("its rollout") } else { self.writes_ready().then_some("the condition Ready") }
+    }
+
+    /// Checks that a kind of children can be cached as metadata only. `rule` is the user's for its readiness.
+    ///
+    /// # Errors
+    ///
+    /// If each complete reconcile would need the status of such a child. A custom kind passes unless it is known to have
+    /// a status, because only its schema shows that.
+    pub fn check_metadata_only(
+        &self,
+        kind: &Resource,
+        rule: Option<&ReadinessRule>,
+        has_rollout: bool,
+    ) -> Result<(), String> {
+        let judge = Judge::new(kind, rule, None);
+        let reads_status = !judge.is_ready_without_status() && !judge.uses_schema();
+        let Some(reader) = self.readiness_reader(has_rollout).filter(|_| reads_status) else { return Ok(()) };
+        let alternative = if has_rollout { "" } else { ", or call Reconciler::without_status" };
+        Err(format!(
+            "it caches only metadata of {kind}, but {reader} needs their status; declare them with \
+             Controller::manages_kind{alternative}"
+        ))
     }
 
     /// The type of the condition that says whether a parent is ready.

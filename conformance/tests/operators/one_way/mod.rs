@@ -22,6 +22,7 @@ mod left_tasks;
 mod leftovers;
 pub(crate) mod log;
 mod losses;
+mod metadata_only;
 mod metrics;
 mod mistakes;
 mod namesakes;

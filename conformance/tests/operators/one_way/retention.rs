@@ -37,11 +37,19 @@ fn outliving_workload_keeps_its_input() {
 #[test]
 fn workload_that_is_cached_without_its_spec_keeps_its_input() {
     let site = Site::simulated();
-    let operator = site.operator().controller(|dbs: Controller<Db>| {
+    let running = site.run(&site.operator().controller(|dbs: Controller<Db>| {
         let sets = dbs.related(InformerSpec::<MetadataOnly<StatefulSet>>::new());
-        dbs.manages_kind::<ConfigMap>().manages(&sets).reconcile(reconcile)
-    });
-    assert_outliving_workload_keeps_its_input(&site, &operator);
+        dbs.manages_kind::<ConfigMap>().manages(&sets).reconcile(reconcile).without_status()
+    }));
+    site.create("db", json!({"isWanted": true}));
+    until("the workload", || site.get("statefulsets", "db").is_object());
+
+    site.edit("db", json!({"isWanted": false}));
+    site.cluster.wait_idle(running.factory()).unwrap();
+    assert!(site.get("configmaps", "used").is_object() && site.get("configmaps", "db").is_null());
+
+    site.cluster.delete("statefulsets", &site.key("db")).unwrap();
+    until("the input to go", || site.get("configmaps", "used").is_null());
 }
 
 mod live {

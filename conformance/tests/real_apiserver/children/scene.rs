@@ -119,10 +119,7 @@ impl State {
 
     fn end(&mut self, verdict: &Verdict) {
         let Some(returned) = self.returned.take() else { return };
-        // Everything was applied and pruned, but `Cache::MetadataOnly` cannot show the readiness of every kind.
-        let lacks_readiness =
-            matches!(verdict, Verdict::Retry(why) if why.contains("is ready: its informer caches only metadata"));
-        let is_complete = lacks_readiness || matches!(verdict, Verdict::Done | Verdict::RequeueAfter(_));
+        let is_complete = matches!(verdict, Verdict::Done | Verdict::RequeueAfter(_));
         self.result =
             Some(returned.and(if is_complete { Ok(()) } else { Err(format!("{AFTER_RECONCILER}: {verdict:?}")) }));
     }

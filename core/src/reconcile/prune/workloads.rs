@@ -10,7 +10,7 @@ use crate::operator::view::{PodView, WorkloadView, condition, metadata};
 use crate::reconcile::children::ObjectId;
 use crate::reconcile::machine::StepResult;
 use crate::reconcile::reads::Reads;
-use crate::reconcile::{ChildRef, ChildState, Failure, Machine, Procedure, Request};
+use crate::reconcile::{ChildContent, ChildRef, ChildState, Failure, Machine, Procedure, Request};
 use alloc::collections::BTreeSet;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -65,6 +65,18 @@ impl StayingWorkload {
         self.wanted.as_ref().is_some_and(|child| child.is_planned)
     }
 
+    /// Uses the `object` from the server, also for the readiness of a child that is cached as metadata only.
+    fn with_object(self, object: Value) -> Self {
+        let with_status = |child: Arc<ChildState>| match child.content {
+            ChildContent::MetadataOnly => {
+                let content = ChildContent::Parsed(object.clone());
+                Arc::new(ChildState { id: child.id.clone(), content, readiness: None, ..*child })
+            }
+            ChildContent::Cached(_) | ChildContent::Parsed(_) | ChildContent::Response(_) => child,
+        };
+        StayingWorkload { id: self.id, wanted: self.wanted.map(with_status), object }
+    }
+
     /// True for a Job or a Pod that has ended, and that no reconcile will create again.
     fn is_finished(&self, machine: &Machine<'_>) -> bool {
         let resource = machine.caches.resource(&self.id);
@@ -113,7 +125,7 @@ impl Procedure for FindWorkloads {
             request: ApplyRequest::GetChild,
         };
         while let Some((workload, object)) = ready!(self.unread.next(machine, get, Machine::object_if_found))? {
-            self.found.extend(object.map(|object| StayingWorkload { object, ..workload }));
+            self.found.extend(object.map(|object| workload.with_object(object)));
         }
         self.found.retain(|workload| !workload.is_finished(machine));
         Poll::Ready(Ok(mem::take(&mut self.found)))

@@ -309,7 +309,7 @@ macro_rules! controller_methods {
                 /// | `DynamicObject`, as with `manages_kind` | Everything works, in about the memory of the JSON. For your own, use `InformerSpec::of(Deployment::resource())`. |
                 /// | A whole type, or `Compact` | Everything works, but each type adds seconds to your build. |
                 /// | A `projection!` | It does not compile. `manages_kind` accepts one, and caches whole objects. |
-                /// | `MetadataOnly` | `parse` on the result and `run_once` fail. A reordered list is noticed only through the generation, and not across a restart. A Secret is read after a restart, a relist or a change. |
+                /// | `MetadataOnly` | For a kind with a status, the controller needs `without_status` and no rollout. Otherwise it panics at the start, or for a custom kind fails each complete reconcile. `parse` on the result, `readiness` and `run_once` fail. A reordered list is noticed only through the generation, and not across a restart. A Secret is read after a restart, a relist or a change. |
                 /// | Anything without `managedFields` or annotations | One read after a restart, and after a change. |
                 /// | Anything without owner references | Children are not pruned, and their changes run no reconcile. That is logged as a warning. |
                 #[must_use]

@@ -6,8 +6,8 @@
 //! |---|---|
 //! | was judged for good when it was applied | as it was judged |
 //! | keeps being changed by another client | in progress |
-//! | is cached as metadata only | ready if its kind has no status, and otherwise an error |
 //! | is changed by a plan | ready, so that the steps which wait for it are planned too |
+//! | is cached as metadata only | ready if its kind has no status, and otherwise an error |
 //! | is any other | as the rules judge it, with the memory of its earlier states |
 
 use super::host::Host;
@@ -65,6 +65,9 @@ impl Tracker {
         if child.is_contested {
             return Ok(Readiness::in_progress("Contested", "another client keeps changing it"));
         }
+        if child.is_planned {
+            return Ok(Readiness::ready());
+        }
 
         let judge = self.judge();
         let Some(object) = child.masked(judge.fields())? else {
@@ -74,9 +77,6 @@ impl Tracker {
             let kind = &self.resource.kind;
             return Err(Failure::Refused(format!("cannot tell whether {kind} {key} is ready: {ONLY_METADATA}")));
         };
-        if child.is_planned {
-            return Ok(Readiness::ready());
-        }
 
         let finding = judge.examine(&object);
         // Without a running controller there is no clock, and no parent to run again.

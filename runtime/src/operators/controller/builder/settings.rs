@@ -266,7 +266,7 @@ impl Settings {
         if kinds.is_empty() {
             return Err(format!("it ignores the status of {resource}, but does not manage that; call manages_kind"));
         }
-        let rule = self.readiness_rules.iter().find(|(other, _)| is_same(other)).map(|(_, rule)| rule);
+        let rule = self.readiness_rule(resource);
         for kind in kinds {
             check_status_is_unread(&kind.resource, rule)?;
             if kind.is_metadata_only() {
@@ -275,6 +275,21 @@ impl Settings {
             kind.ignores_status.get_or_init(|| ());
         }
         Ok(())
+    }
+
+    /// Panics if the controller needs the status of a kind that it caches without one.
+    fn refuse_metadata_only(&self, operator: &OperatorState) {
+        for kind in operator.kinds.iter().filter(|kind| kind.is_metadata_only()) {
+            let rule = self.readiness_rule(&kind.resource);
+            if let Err(why) = operator.rules.check_metadata_only(&kind.resource, rule, operator.fleet.is_some()) {
+                panic!("controller {}: {why}", self.name);
+            }
+        }
+    }
+
+    fn readiness_rule(&self, resource: &Resource) -> Option<&ReadinessRule> {
+        let is_same = |other: &Resource| other.group == resource.group && other.plural == resource.plural;
+        self.readiness_rules.iter().find(|(other, _)| is_same(other)).map(|(_, rule)| rule)
     }
 
     fn needs_operator_state(&self, factory: &FactoryCore) -> bool {
@@ -300,6 +315,7 @@ impl Settings {
         // This takes the policy, the field manager, the kinds and the reads out of `self`.
         let operator = self.take_operator_state(factory, &parent_cache, fleet, &event_source);
         if let Some(operator) = &operator {
+            self.refuse_metadata_only(operator);
             refuse_rival(factory, &self.name, operator);
         }
         let shared = self.shared(factory, resource, operator.as_ref(), event_source);

@@ -43,11 +43,14 @@ async fn reconcile(
     namespaces: Lister<Namespace>,
 ) -> Result<End, ReconcileError> {
     let Spec { secret, from, to } = &parent.spec;
-    let source = cx.fetch::<Secret>(&Key::new(from, secret)).await?;
-    if source.is_none() {
-        // `End::waiting` would prune nothing, so a namespace that is no longer selected would keep its copy.
-        cx.report_condition(Condition::new("Ready", false, "NoSource", format!("{from}/{secret} does not exist")))?;
+    if let Some(label) = lost_label(&parent) {
+        return Ok(End::waiting("InvalidSelector", format!("the label {label} in spec.to has no value")));
     }
+    let source_key = Key::new(from, secret);
+    // After an edit of `from`, the source may be one of our copies, which would be pruned. This also makes `Ready`
+    // false while the source is missing. `End::waiting` would then let a namespace that has left keep its copy.
+    cx.skip_child(&Secret::resource(), &source_key)?;
+    let source = cx.fetch::<Secret>(&source_key).await?;
     for namespace in cx.read_matching(&namespaces, &to.try_into()?)? {
         let name = namespace.key().name();
         if name == from || namespace.metadata().is_terminating() {
@@ -68,15 +71,28 @@ async fn reconcile(
     Ok(End::complete())
 }
 
+/// A label that was written without a value. `kubectl apply` leaves it out of the selector, which then matches more
+/// namespaces, and keeps it only in this annotation.
+fn lost_label(parent: &Replication) -> Option<String> {
+    let applied = parent.metadata.annotation("kubectl.kubernetes.io/last-applied-configuration")?;
+    let applied: Value = serde_json::from_str(applied).ok()?;
+    let is_stored = |name: &str| parent.spec.to.match_labels.as_ref().is_some_and(|labels| labels.contains_key(name));
+    let mut labels = applied["spec"]["to"]["matchLabels"].as_object()?.iter();
+    labels.find(|(name, value)| value.is_null() && !is_stored(name)).map(|(name, _)| name.clone())
+}
+
 /// With `kube::CustomResource`, this is `Replication::crd()`.
 fn crd() -> Value {
     let text = json!({"type": "string"});
     let expression = json!({"key": text, "operator": text, "values": {"type": "array", "items": text}});
+    let expression = json!({"type": "object", "required": ["key", "operator"], "properties": expression});
+    // The server drops a label without a value unless that is nullable. If it stays, the parent does not fit its type.
+    let label = json!({"type": "string", "nullable": true});
+    // An empty selector would match every namespace.
     let selector = json!({
-        "matchLabels": {"type": "object", "additionalProperties": text},
-        "matchExpressions": {"type": "array", "items": {"type": "object", "properties": expression}},
+        "matchLabels": {"type": "object", "minProperties": 1, "additionalProperties": label},
+        "matchExpressions": {"type": "array", "minItems": 1, "items": expression},
     });
-    // A selector whose only member is misspelled would match every namespace.
     let to = json!({"type": "object", "minProperties": 1, "properties": selector});
     let fields = json!({"secret": text, "from": text, "to": to});
     let spec = json!({"type": "object", "required": ["secret", "from", "to"], "properties": fields});

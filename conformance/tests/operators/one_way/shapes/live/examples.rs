@@ -197,6 +197,83 @@ fn replicator_harms_nothing_through_the_previous_release() {
     replicate(&Site::live("replicator-rollback"), Disruption::Rollback("replicator"));
 }
 
+fn replication(site: &Site, to: Value) -> Value {
+    json!({
+        "apiVersion": "example.com/v1", "kind": "Replication", "metadata": {"name": site.namespace},
+        "spec": {"secret": "token", "from": site.namespace, "to": to},
+    })
+}
+
+#[test]
+#[ignore = "needs a live cluster"]
+fn replicator_keeps_a_copy_that_becomes_its_source() {
+    let site = Site::live("replicator-moved");
+    let [first, second] = ["a", "b"].map(|suffix| site.tenant(suffix));
+    site.put(placed(token(), &site.namespace));
+    let running = site.run(&replicator::operator());
+    site.put(replication(&site, json!({"matchLabels": {"site": site.namespace}})));
+    site.await_global("replications", "True");
+    let copies = || [&first, &second].map(|namespace| site.get_in("secrets", namespace, "token"));
+    let before = copies();
+    assert!(before.iter().all(Value::is_object));
+
+    site.cluster.patch("replications", &site.namespace, &json!({"spec": {"from": first}})).unwrap();
+    site.cluster.wait_idle(running.factory()).unwrap();
+    assert_eq!(copies(), before);
+    site.await_global("replications", "True");
+    site.cluster.delete("replications", &site.namespace).unwrap();
+}
+
+#[test]
+#[ignore = "needs a live cluster and kubectl"]
+fn kubectl_cannot_give_the_replicator_a_selector_that_has_lost_a_requirement() {
+    let site = Site::live("replicator-selector");
+    let tenant = site.tenant("a");
+    site.put(placed(token(), &site.namespace));
+    let running = site.run(&replicator::operator());
+    let folder = tempfile::tempdir().unwrap();
+    let kubectl = |command: &str, to: &Value| {
+        std::fs::write(folder.path().join("parent.json"), replication(&site, to.clone()).to_string()).unwrap();
+        let mut kubectl = Command::new("kubectl");
+        kubectl.current_dir(&folder).args(command.split(' ')).args(["--cache-dir", ".", "-f", "parent.json"]);
+        kubectl.arg("--kubeconfig").arg(site.cluster.kubeconfig().unwrap()).output().unwrap().status.success()
+    };
+    let has_copy = || {
+        site.cluster.wait_idle(running.factory()).unwrap();
+        site.get_in("secrets", &tenant, "token").is_object()
+    };
+
+    let in_site = json!({"key": "site", "operator": "In", "values": [site.namespace]});
+    let mut copied = Vec::new();
+    for to in [
+        json!({"matchLabels": {"site": site.namespace, "team": null}}),
+        json!({"matchLabels": {"team": null}, "matchExpressions": [in_site]}),
+        json!({"matchExpressions": [in_site, {"key": "team", "operator": "NotIn", "values": [null]}]}),
+        json!({"matchExpressions": [in_site, {"key": "team", "operator": "In", "values": null}]}),
+        json!({"matchExpressions": [in_site, null]}),
+        json!({"matchLabels": {"team": null}}),
+        json!({"matchLabels": null}),
+        json!({"matchLabels": {}}),
+        json!({"matchExpressions": []}),
+    ] {
+        for command in ["create", "apply", "apply --server-side"] {
+            if kubectl(command, &to) {
+                copied.extend(has_copy().then(|| format!("{command} {to}")));
+                assert!(kubectl("delete --cascade=foreground", &to));
+            }
+        }
+    }
+    assert_eq!(copied, [""; 0]);
+
+    // An edit that empties a label removes it from the stored selector.
+    assert!(kubectl("apply", &json!({"matchLabels": {"site": site.namespace, "team": "a"}})));
+    assert!(kubectl("apply", &json!({"matchLabels": {"site": site.namespace, "team": null}})));
+    assert!(!has_copy());
+    assert!(kubectl("apply", &json!({"matchLabels": {"site": site.namespace}})));
+    assert!(has_copy());
+    site.cluster.delete("replications", &site.namespace).unwrap();
+}
+
 #[test]
 #[ignore = "needs a live cluster"]
 fn reloader_harms_nothing_through_a_restart_and_a_failover() {

@@ -14,6 +14,13 @@ use serde_json::Value;
 /// namespace defaults to the parent's. Set only the fields that this controller manages. Null counts as not set, and
 /// `status` is ignored.
 ///
+/// A selector would match more without one of its labels. So it is an error if a label is null in `matchLabels`, in the
+/// `values` of `matchExpressions`, or in the `selector` of a Service or a ReplicationController. Only a custom kind with
+/// [`keep_nulls`](Self::keep_nulls) may have such a null.
+///
+/// An object that has the `uid` of another one is a clone, and loses its finalizers and owner references. Clear the
+/// `uid` to state your own.
+///
 /// `cx.apply_child` also takes the object itself, so you need a `Child` only for its options.
 ///
 /// ```
@@ -319,6 +326,9 @@ impl Child {
     /// `/spec/template/spec/containers/db/resources`. `/spec/replicas` is released whenever the child omits it.
     /// A count of 0 that you have stated is not kept, because no autoscaler would raise it. The child gets the count of a new one.
     ///
+    /// For a built-in kind, it is an error if the kind has no such field. That is checked with the feature `protobuf`,
+    /// which `k8s-openapi` includes. A field that is newer than this library passes only if the child states it.
+    ///
     /// A pointer cannot reach into items without a name, such as claim templates. Write `/` in a key as `~1`. A value inside a list
     /// item is also used when that item is created.
     ///
@@ -360,6 +370,7 @@ impl Child {
     ///
     /// - Another field manager owns it, and a dry run of the removal does not bring the same value back.
     /// - It is a further item in a list that you state, such as a sidecar.
+    /// - It is the service account of a workload's Pod template, and a dry run of the removal does not bring it back.
     /// - It is in the data of a ConfigMap or a Secret, or is a field of a NetworkPolicy's `spec`. For
     ///   `policyTypes`, that holds if it lacks a type that your rules imply.
     ///
@@ -371,6 +382,15 @@ impl Child {
     ///
     /// Apply an exact child before those that may wait for a rollout, because the reconciler of a waiting parent does
     /// not come to the later ones.
+    ///
+    /// # Defaults that depend on other fields
+    ///
+    /// The server never corrects a stored default. So unless you state or release one of these, the library does:
+    ///
+    /// - A NetworkPolicy's `policyTypes` has `Egress` exactly while you state an egress rule, unless `/spec/egress` is
+    ///   released. If the stored types did not fit the stored rules, the parent gets the Event `PolicyTypesCorrected`.
+    /// - The pull policy of a container or an image volume in a Pod template is derived again when its image changes.
+    /// - `serviceAccountName` follows `serviceAccount`.
     ///
     /// # If the addition comes back
     ///

@@ -3,22 +3,12 @@
 //! A body with a `uid` was read from the server. Nobody would remove its finalizers from a copy, so a pruned copy would
 //! stay for good. But the object that was read may be the child itself, which only the stored child's uid shows.
 
-use super::desired::Desired;
-use crate::object::UidRef;
 use crate::operator::json::{items, remove};
 use crate::operator::view::metadata;
-use alloc::string::String;
 use serde_json::Value;
 
 /// The members of the metadata that belong to one object, although a client sets them.
 const NOT_CLONED: [&str; 2] = ["finalizers", "ownerReferences"];
-
-/// The child with those members, for the case that it is its own source.
-#[derive(Clone)]
-pub(super) struct AsRead {
-    pub(super) uid: String,
-    pub(super) desired: Desired,
-}
 
 /// The uid of the object that `body` was read from, if it has something that a clone must not get.
 pub(super) fn source_uid(body: &Value) -> Option<&str> {
@@ -32,13 +22,4 @@ pub(super) fn as_clone(mut body: Value) -> Value {
         remove(&mut body["metadata"], name);
     }
     body
-}
-
-impl Desired {
-    /// Gives the child back its finalizers and owners, if it was read from the stored child, which has this `uid`.
-    pub(super) fn recognize_source(&mut self, uid: UidRef<'_>) {
-        if let Some(own) = self.as_read.take_if(|source| uid == *source.uid) {
-            *self = Desired { selector: self.selector.take(), lease: self.lease.take(), ..own.desired };
-        }
-    }
 }

@@ -4,7 +4,7 @@
 
 use super::bodies::{Bodies, is_aggregated, is_secret};
 use super::child::{Child, Dependents, Options};
-use super::clone::{AsRead, as_clone, source_uid};
+use super::clone::{as_clone, source_uid};
 use super::coverage::is_built_in;
 use super::distant::{check_distant_child, namespace_reference};
 use super::exact::Exact;
@@ -18,7 +18,7 @@ use super::policy::{Lifetime, Policy, Updates};
 use super::release::Released;
 use super::rendered::Rendered;
 use super::unset_labels::check_selectors;
-use crate::object::{Key, OwnerReference, Resource};
+use crate::object::{Key, OwnerReference, Resource, UidRef};
 use crate::operator::json::{hash, items, members, normalize, normalize_numbers, remove, text};
 use crate::operator::view::{MetadataView, WorkloadView, metadata, type_of};
 use crate::selector::LabelSelector;
@@ -71,8 +71,16 @@ pub struct Desired {
     /// `None` unless the child has a tracking key or a note of its parent.
     pub(super) inherited: Option<Inherited>,
     /// Set while the child counts as a [clone](super::clone).
-    pub(super) as_read: Option<Box<AsRead>>,
+    as_read: Option<Box<AsRead>>,
     pub(super) rendered: Rendered,
+}
+
+/// A clone with the finalizers and owners of its source, for the case that the source is the child itself.
+#[derive(Clone)]
+struct AsRead {
+    /// Of the source.
+    uid: String,
+    desired: Desired,
 }
 
 impl Desired {
@@ -160,6 +168,13 @@ impl Desired {
             as_read: None,
             rendered: Rendered::new(bodies),
         })
+    }
+
+    /// Gives the child back its finalizers and owners, if it was read from the stored child, which has this `uid`.
+    pub(super) fn recognize_source(&mut self, uid: UidRef<'_>) {
+        if let Some(own) = self.as_read.take_if(|source| uid == *source.uid) {
+            *self = Desired { selector: self.selector.take(), lease: self.lease.take(), ..own.desired };
+        }
     }
 
     /// Treats the child as if it had `Child::outlive_parent`. Call it before the child is rendered.

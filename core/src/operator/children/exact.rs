@@ -1,7 +1,6 @@
 //! [`Exact`]: a part of a child in which other clients may add nothing. `repair/additions.rs` finds what they have added.
 
 use super::immutable::Pointer;
-use super::implied::is_network_policy;
 use super::release::check_selection;
 use crate::operator::json::items;
 use crate::operator::view::type_of;
@@ -67,4 +66,8 @@ fn lacks_policy_type(body: &Value, live: &Value) -> bool {
     let has_egress_rules = |policy: &Value| !items(&policy["spec"]["egress"]).is_empty();
     let lacks = |type_: &str| !items(&live["spec"]["policyTypes"]).iter().any(|it| it == type_);
     lacks("Ingress") || (lacks("Egress") && has_egress_rules(body) && has_egress_rules(live))
+}
+
+pub(super) fn is_network_policy(body: &Value) -> bool {
+    type_of(body).is("networking.k8s.io/v1", "NetworkPolicy")
 }

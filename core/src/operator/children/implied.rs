@@ -10,6 +10,7 @@
 //! | A pull policy in an exact part | The tag of its image | `""` if the image changes, so the server derives it again | Stays, because a correction would restart Pods |
 
 use super::desired::Desired;
+use super::exact::is_network_policy;
 use super::parent::Parent;
 use crate::operator::fieldset::FieldSet;
 use crate::operator::json::{is_empty, items, managed_fields, text, union};
@@ -124,10 +125,6 @@ impl Desired {
     pub(super) fn releases_any_of(&self, path: &[&str]) -> bool {
         self.released.iter().any(|field| field.contains(path) || field.is_within(path))
     }
-}
-
-pub(super) fn is_network_policy(body: &Value) -> bool {
-    type_of(body).is("networking.k8s.io/v1", "NetworkPolicy")
 }
 
 fn default_policy_types(policy: &Value) -> Value {

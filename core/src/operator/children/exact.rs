@@ -68,6 +68,6 @@ fn lacks_policy_type(body: &Value, live: &Value) -> bool {
     lacks("Ingress") || (lacks("Egress") && has_egress_rules(body) && has_egress_rules(live))
 }
 
-fn is_network_policy(body: &Value) -> bool {
+pub(super) fn is_network_policy(body: &Value) -> bool {
     type_of(body).is("networking.k8s.io/v1", "NetworkPolicy")
 }

@@ -225,3 +225,29 @@ fn handler_that_is_added_again_receives_no_finished_deletion_of_a_name_in_use() 
         assert_eq!(term(), ["*web/a=2"]);
     });
 }
+
+#[test]
+fn deletions_that_fdaed3fb_has_saved_are_reported() {
+    on_runtime(|| {
+        let spec = InformerSpec::<DynamicObject>::of(ConfigMap::resource()).namespace("web");
+        let spec = spec.labels(&"l".parse().unwrap()).without_managed_fields().schema("maps v1");
+        let lines = include_str!("../fixtures/fdaed3fb/deletions.jsonl").lines();
+        let saved = spec.read_saved(lines, |json| DynamicObject::decode(json.as_bytes(), &ConfigMap::resource()));
+
+        // The server is empty, so the two cached objects are deleted too.
+        let served = serve();
+        let factory = factory(&served);
+        let maps = factory.informer_with(spec.preloaded(saved.unwrap()));
+        assert_eq!(maps.lister().len(), 2);
+        let (sender, deletions) = std::sync::mpsc::channel();
+        maps.handle(move |event| {
+            if matches!(event, informer_core::listener::Notification::Deleted { .. }) {
+                _ = sender.send(format!("{}@{}", event.key().name(), event.object().version()));
+            }
+        });
+        factory.start();
+        let mut deleted = Vec::from_iter((0..4).map(|_| deletions.recv_timeout(LONG).unwrap()));
+        deleted.sort_by_key(|line| line.as_bytes()[0]);
+        assert_eq!(deleted, ["deleted@241", "kept@240", "reused@242", "reused@245"]);
+    });
+}

@@ -7,6 +7,8 @@
 mod databases;
 mod earlier;
 mod operator;
+mod tenants;
+mod tenants_operator;
 
 use informer_core::__private::needs::mark_release;
 use informer_core::Resource;

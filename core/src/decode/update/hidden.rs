@@ -34,7 +34,7 @@ impl HiddenData {
                     self.find(&place.item(index, item), item, read.map_or(&Value::Null, |read| &read[index]))
                 })
             }
-            _ => {
+            Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) | Value::Array(_) | Value::Object(_) => {
                 let key = (place.field_path(), stored.to_string());
                 let is_hidden = *self.0.entry(key).or_insert_with(|| is_unnoticed(place, stored));
                 is_hidden.then(|| place.path())

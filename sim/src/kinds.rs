@@ -80,7 +80,9 @@ pub(crate) fn set_defaults(kind: &str, object: &mut Value, schema: Schema<'_>) {
             for port in items_mut(object, "/spec/ports") {
                 default(port, "targetPort", port["port"].clone());
             }
-            if object["spec"]["type"] != "ExternalName" {
+            if object["spec"]["type"] == "ExternalName" {
+                take(&mut object["spec"], "internalTrafficPolicy");
+            } else {
                 default(&mut object["spec"], "internalTrafficPolicy", "Cluster".into());
             }
         }

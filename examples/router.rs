@@ -63,15 +63,13 @@ fn operator(queues: Queues, publish: impl Fn(Snapshot) + Clone + Send + Sync + '
                     // The first snapshot needs every host. In a later one, a host that fails keeps its last entry.
                     if let Err(error) = queues.hosts.flushed_async().await {
                         eprintln!("the table is incomplete: {error}");
-                        match error {
-                            FlushError::Panicked(_) => return Err(error.into()),
-                            // One tenant's deleted namespace must not keep a new replica from serving the others.
-                            FlushError::NamespaceForbidden(_) => {}
-                            _ if is_ready.get().is_some() => {}
-                            _ => {
-                                queues.publish.add_after((), Duration::from_secs(1));
-                                continue;
-                            }
+                        // One tenant's deleted namespace must not keep a new replica from serving the others.
+                        let is_forbidden = matches!(error, FlushError::NamespaceForbidden(_));
+                        if matches!(error, FlushError::Panicked(_)) {
+                            return Err(error.into());
+                        } else if is_ready.get().is_none() && !is_forbidden {
+                            queues.publish.add_after((), Duration::from_secs(1));
+                            continue;
                         }
                     }
                     let snapshot = table.lock().expect("no holder panics").clone();

@@ -119,7 +119,7 @@ mod tests {
                 } else if let Some((ticket, began)) = in_flight.take() {
                     match step {
                         3 => _ = end_attempt(&mut queue, now, &ticket, AttemptEnd::Succeeded),
-                        4 => _ = queue.forget(&"key"),
+                        4 => queue.forget(&"key"),
                         5 => _ = end_attempt(&mut queue, now, &ticket, AttemptEnd::Failed { backoff: Duration::ZERO }),
                         6 => _ = end_attempt(&mut queue, now, &ticket, AttemptEnd::Cancelled),
                         7 => _ = queue.add_rate_limited(now, "key"),

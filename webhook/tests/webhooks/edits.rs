@@ -94,7 +94,7 @@ impl List {
             path: format!("/var/{}", self.word()),
             source: self.has_source.then(|| format!("/host/{}", self.word())),
             read_only: pick(&mut self.rng, &[None, Some(false), Some(true)]).filter(|_| self.has_options),
-            weight: Some(self.rng.below(3)).filter(|_| self.has_options),
+            weight: self.has_options.then_some(self.rng.below(3)),
         }
     }
 

@@ -2,7 +2,7 @@
 
 use super::filter::Filter;
 use super::managed_fields::{strip_json, strip_protobuf};
-use super::parent::{Misfits, Probe, approximate_json, decode_with};
+use super::parent::{Misfits, Probe, approximate_json, decode_with, is_unrelated};
 use crate::object::projection::Projection;
 use crate::object::{DecodeError, Obj, Object, Resource, Schema, repair_utf8};
 use crate::redact::secrets::values_to_keep;
@@ -62,11 +62,12 @@ struct Options {
 impl Options {
     fn fitted(&self, bytes: &[u8], is_protobuf: bool) -> Option<String> {
         let probe = self.approximation_probe?;
-        let fitted = match self.schema {
-            Some(schema) if is_protobuf => approximate_json(schema.to_json(bytes).ok()?.as_bytes(), probe),
-            Some(_) | None => approximate_json(bytes, probe),
+        let converted = match self.schema {
+            Some(schema) if is_protobuf => Some(schema.to_json(bytes).ok()?),
+            Some(_) | None => None,
         };
-        fitted.map(|(json, _)| json)
+        let json = converted.as_ref().map_or(bytes, String::as_bytes);
+        if is_unrelated(json, probe) { None } else { approximate_json(json, probe).map(|(json, _)| json) }
     }
 
     fn secret_values(&self, bytes: &[u8], is_protobuf: bool) -> Vec<u8> {

@@ -17,6 +17,7 @@ pub(super) use probe::{MARKER, Misfit, segment};
 pub use probe::{Probe, probe, probe_object};
 
 use crate::object::json::decode_json;
+use crate::object::misspelling::misspelled_field;
 use crate::object::{DecodeError, Object, Resource};
 use alloc::collections::BTreeMap;
 use alloc::string::{String, ToString};
@@ -69,6 +70,17 @@ pub(super) fn approximate_json(json: &[u8], probe: Probe) -> Option<(String, Var
     let mut object = decode_json(json).ok()?;
     let variants = fit(&mut object, "", &Value::Null, probe)?;
     Some((object.to_string(), variants))
+}
+
+/// True if the type has nothing in common with an object but its metadata, as with the ConfigMap `kube-root-ca.crt`.
+pub(super) fn is_unrelated(json: &[u8], probe: Probe) -> bool {
+    let Ok(object) = decode_json::<Value>(json) else { return false };
+    probe(&object).is_err_and(|misfit| match misfit.pointer.matches('/').count() {
+        _ if misfit.is_within("/status") || misfit.is_within("/metadata") => false,
+        1 => object.pointer(&misfit.pointer).is_none(),
+        2 => misfit.lacks_all_fields,
+        _ => false,
+    })
 }
 
 /// Like [`decode_parent`], with another function in place of [`Object::decode`].
@@ -170,9 +182,10 @@ fn with_fitting_status(mut parent: Value, probe: Probe) -> Option<Value> {
     let mut bare = parent.clone();
     let status = bare.as_object_mut()?.remove("status")?;
     let mut names = status.as_object()?.keys().map(String::as_str).filter(|name| *name != "observedGeneration");
-    let is_unread = misfit
-        .status_fields
-        .is_some_and(|fields| !names.clone().any(|name| fields.contains(&name) && is_needed(name, &status[name])));
+    let is_unread = misfit.status_fields.is_some_and(|fields| {
+        let is_field = |name: &str| fields.contains(&name) || misspelled_field(name.as_bytes(), fields).is_some();
+        !names.clone().any(|name| is_field(name) && is_needed(name, &status[name]))
+    });
     if is_unread && probe(&bare).is_ok() {
         return Some(bare);
     }

@@ -73,6 +73,8 @@ pub struct Misfit {
     struct_fields: Option<Names>,
     /// The field names of the document's `status`, if that is a struct and contains the misfit.
     pub(super) status_fields: Option<Names>,
+    /// The value is missing from an object that has none of its struct's fields.
+    pub(super) lacks_all_fields: bool,
 }
 
 impl Misfit {
@@ -207,8 +209,12 @@ impl<'de> Deserializer<'de> for ValueProbe<'de> {
 
     fn deserialize_struct<V: Visitor<'de>>(self, _: &str, fields: Names, visitor: V) -> Result<V::Value, Misfit> {
         let members = self.0.as_object().ok_or_else(Misfit::default)?;
-        let result =
-            check_spelling(members, fields).and_then(|()| visitor.visit_map(Members(members.iter().peekable())));
+        let result = check_spelling(members, fields).and_then(|()| {
+            visitor.visit_map(Members(members.iter().peekable())).map_err(|mut misfit| {
+                misfit.lacks_all_fields |= fields.iter().all(|field| !members.contains_key(*field));
+                misfit
+            })
+        });
         result.map_err(|misfit| Misfit { struct_fields: Some(fields), ..misfit })
     }
 

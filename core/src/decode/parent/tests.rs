@@ -183,3 +183,19 @@ fn fitting_reports_an_unknown_or_missing_variant() {
         assert_eq!(variants(json!({"id": "a", "value": "Newer"}), probe), Variants::Invented);
     }
 }
+
+#[test]
+fn misspelled_field_of_the_status_is_not_read_as_unset() {
+    #[derive(serde::Deserialize)]
+    #[allow(dead_code, reason = "only decoded")]
+    struct Bucket {
+        status: Option<BucketStatus>,
+    }
+    #[derive(serde::Deserialize)]
+    #[allow(dead_code, reason = "only decoded")]
+    struct BucketStatus {
+        keep_data: Option<bool>,
+    }
+    let json = br#"{"status": {"keepData": true}}"#;
+    assert!(decode_with::<Bucket>(json, probe::<Bucket>, Misfits::Reject, &decode_json).is_err());
+}

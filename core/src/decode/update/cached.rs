@@ -4,9 +4,10 @@
 //! with the stored object, the program has probably never seen the stored value. The update is then refused. A merge
 //! would be wrong if the program means to remove the value, as it does with a revoked key.
 //!
-//! The exception is a body that has come from the server. The program must have fetched this version, and the body must
-//! have a stored value that the cache lacks. Neither is enough alone: a program can fetch a Secret and then label the
-//! cached one, and it can write a key that the Secret happens to have already.
+//! The exception is a body that has come from the server. The program must have read this version with a get or a list, and the
+//! body must have something stored that the cache lacks. Neither is enough alone: a program can get a Secret and then label
+//! the cached one, and it can write a key that the Secret happens to have already. The response to a write does not count,
+//! because a reconciler that writes a key again in its next run would meet both conditions.
 
 use super::SET_BY_SERVER;
 use super::place::RoundTrip;
@@ -19,7 +20,7 @@ use serde_json::Value;
 pub struct CachedCopy {
     /// The cached value.
     pub value: Value,
-    /// The program has also received this version in the response to a call.
+    /// The program has also read this version from the server.
     pub was_fetched: bool,
 }
 
@@ -42,6 +43,7 @@ impl CachedCopy {
             let [read, cached, body] = [&read, &cached, &body].map(|fields| fields.0.get(field));
             // Outside a list, a third value shows that the program has set the field.
             let is_set_by_program = !field.is_in_list && body != cached && body != read;
+            has_uncached_value |= is_set_by_program && read.is_some() && cached.is_none();
             if read == cached || is_set_by_program {
                 continue;
             }
@@ -49,7 +51,8 @@ impl CachedCopy {
                 let [stored, cached, sent] =
                     [read, cached, body].map(|values| values.and_then(|it| it.get(value)).copied().unwrap_or(0));
                 let is_dropped = cached < stored && sent < stored;
-                let is_invented = cached > stored && sent > stored;
+                // A program that has read the stored object may well add what a transform adds, and that erases nothing.
+                let is_invented = cached > stored && sent > stored && !self.was_fetched;
                 if is_dropped || is_invented {
                     inherited.get_or_insert(field);
                 }

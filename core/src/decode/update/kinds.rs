@@ -39,10 +39,17 @@ pub(super) fn ignored_members(resource: &Resource, subresource: &str, stored: &V
     let has_status_subresource = is_built_in || managers.any(|entry| entry["subresource"] == "status");
     match subresource {
         // An update of a built-in kind's status can change its labels and annotations.
-        "status" => &["spec"],
+        "status" if may_be_built_in(&resource.group) => &["spec"],
+        "status" => &["spec", "metadata"],
         "" if has_status_subresource => &["status"],
         _ => &[],
     }
+}
+
+/// False only for the group of a custom kind, such as `example.com` or `gateway.networking.k8s.io`.
+fn may_be_built_in(group: &str) -> bool {
+    let name = group.strip_suffix(".k8s.io").unwrap_or(group);
+    !name.contains('.') || name.ends_with(".apiserver") || name.ends_with(".authorization")
 }
 
 /// Removes a Pod's `serviceAccount` if the program has cleared its `serviceAccountName`, which the server would restore

@@ -131,7 +131,8 @@ impl Update<'_> {
     /// Returns the body to send, given the `stored` object.
     ///
     /// If the program's body has no version, the result has that of `stored`, so that the server rejects it after a
-    /// concurrent write. A kind whose updates require a version gets none, and the server rejects the update.
+    /// concurrent write. A kind whose updates require a version gets none, and the server rejects the update. Neither does
+    /// a type of `k8s-openapi` that has every stored field.
     ///
     /// # Errors
     ///
@@ -152,7 +153,7 @@ impl Update<'_> {
         if self.body["metadata"]["managedFields"].is_null() {
             remove_at(&mut stored, "/metadata", "managedFields");
         }
-        let read = (self.round_trip)(&stored).map_err(Erasure::Undecodable)?;
+        let mut read = (self.round_trip)(&stored).map_err(Erasure::Undecodable)?;
         for cached in self.cached {
             if let Some(path) = cached.find_inherited_difference(&read, self.body, ignored, self.round_trip) {
                 return Err(Erasure::FromCache(path));
@@ -166,11 +167,17 @@ impl Update<'_> {
         let mut body = self.body.clone();
         if self.subresource == "status" {
             copy_member(&read, &mut body, "spec");
+            // The first status is written whole, because its CRD may require a field that has the type's default.
+            if stored["status"].is_null() && read["status"] != body["status"] {
+                remove_at(&mut read, "", "status");
+            }
         }
 
         let mut merged = self.merge_readably(&stored, &read, &body)?;
         kinds::clear_service_account_alias(self.resource, &stored, &mut merged);
-        if version_of(self.body).is_none() {
+        // Such a body is meant to replace whatever is stored, so it need not compete with concurrent writes.
+        let replaces_all = self.body_kind == BodyKind::OpenApi && merged == *self.body;
+        if version_of(self.body).is_none() && !replaces_all {
             self.refuse_hidden_data(&merged)?;
             let source = if kinds::allows_no_version(self.resource, self.subresource) { &stored } else { self.body };
             if let Some(metadata) = merged.get_mut("metadata") {

@@ -331,5 +331,42 @@ fn cached_copy_blocks_only_what_the_server_would_write() {
     assert_eq!(refusal(&stored, "", "/metadata", "managedFields"), None);
     assert_eq!(refusal(&stored, "", "/spec", "env"), erases("spec.env[]"));
     assert_eq!(refusal(&stored, "status", "/spec", "env"), None);
+    stored["metadata"]["annotations"] = json!({"a": "b"});
+    assert_eq!(refusal(&stored, "status", "/metadata", "annotations"), None);
+    assert_eq!(refusal(&stored, "", "/metadata", "annotations"), erases("metadata.annotations.a"));
     assert_eq!(refusal(&stored, "status", "", "status"), erases("status.n"));
+}
+
+#[test]
+fn first_status_is_written_with_its_defaults() {
+    let round_trip = |object: &Value| {
+        let status = json!({"phase": object["status"]["phase"], "ready": object["status"]["ready"] == true});
+        Ok(json!({"metadata": object["metadata"], "status": status}))
+    };
+    let stored = json!({"metadata": {"resourceVersion": "1"}});
+    let body = &json!({"metadata": stored["metadata"], "status": {"phase": "Pending", "ready": false}});
+    let resource = &Resource::namespaced("example.com", "v1", "widgets", "Widget");
+    let update = Update {
+        resource,
+        subresource: "status",
+        body,
+        body_kind: BodyKind::Own,
+        round_trip: &round_trip,
+        cached: &[],
+    };
+    assert_eq!(update.complete(stored).as_ref(), Ok(body));
+}
+
+#[test]
+fn whole_object_without_a_version_gets_one_only_if_it_keeps_a_newer_field() {
+    let round_trip = |object: &Value| Ok(json!({"metadata": object["metadata"], "data": object["data"]}));
+    let body = &json!({"metadata": {}, "data": "new"});
+    let resource = &Resource::namespaced("", "v1", "configmaps", "ConfigMap");
+    let update =
+        Update { resource, subresource: "", body, body_kind: BodyKind::OpenApi, round_trip: &round_trip, cached: &[] };
+    let mut stored = json!({"metadata": {"resourceVersion": "1"}, "data": "old"});
+    assert_eq!(update.complete(stored.clone()).as_ref(), Ok(body));
+    stored["newer"] = true.into();
+    let expected = json!({"metadata": {"resourceVersion": "1"}, "data": "new", "newer": true});
+    assert_eq!(update.complete(stored), Ok(expected));
 }

@@ -13,9 +13,9 @@ use std::any::Any;
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-/// How many fetched versions are remembered for each cache. An update soon follows its get, and one that comes later than
+/// How many fetched versions are remembered for each cache. An update soon follows its get or list, and one that comes later than
 /// this is at worst refused.
-const MAX_FETCHED: usize = 1_024;
+const MAX_FETCHED: usize = 10_000;
 
 static CACHES: Mutex<Vec<Arc<AlteredCache>>> = Mutex::new(Vec::new());
 
@@ -27,7 +27,7 @@ struct AlteredCache {
     resource: Resource,
     visit: VisitCached,
     json_of: JsonOf,
-    /// The objects that calls have returned to the program, with their versions. Oldest first.
+    /// The objects that gets and lists have returned to the program, with their versions. Oldest first.
     fetched: Mutex<VecDeque<(Key, String)>>,
 }
 
@@ -50,8 +50,8 @@ impl Drop for AlteredCacheEntry {
     }
 }
 
-/// Notes that the program has received this object of `resource` from the server.
-pub(crate) fn note_fetched(resource: &Resource, json: &[u8]) {
+/// Notes that the program has read these objects of `resource` from the server.
+pub(crate) fn note_fetched<'a>(resource: &Resource, objects: impl IntoIterator<Item = &'a [u8]>) {
     #[derive(Deserialize)]
     struct Header {
         metadata: LossyObjectMeta,
@@ -61,13 +61,14 @@ pub(crate) fn note_fetched(resource: &Resource, json: &[u8]) {
     if caches.is_empty() {
         return;
     }
-    let Ok(Header { metadata }) = decode_json(json) else { return };
-    for cache in caches {
-        let mut fetched = lock(&cache.fetched);
-        if fetched.len() == MAX_FETCHED {
-            fetched.pop_front();
+    for Header { metadata } in objects.into_iter().filter_map(|json| decode_json(json).ok()) {
+        for cache in &caches {
+            let mut fetched = lock(&cache.fetched);
+            if fetched.len() == MAX_FETCHED {
+                fetched.pop_front();
+            }
+            fetched.push_back((Key::new(&metadata.namespace, &metadata.name), metadata.resource_version.clone()));
         }
-        fetched.push_back((Key::new(&metadata.namespace, &metadata.name), metadata.resource_version.clone()));
     }
 }
 

@@ -1,5 +1,6 @@
 //! [`ListOptions`] and [`ObjectList`]: lists that are read from the server, not from a cache.
 
+use super::altered_caches::note_fetched;
 use super::request::ApiRequest;
 use crate::base::error::Error;
 use informer_core::object::DecodeError;
@@ -126,6 +127,7 @@ impl ApiRequest {
         if resource.kind.is_empty() && end.kind != "PartialObjectMetadataList" {
             resource.kind = end.kind.strip_suffix("List").unwrap_or_default().to_owned().into();
         }
+        note_fetched(&self.resource, batch.iter().map(|item| item.json));
         let decode = |item: RawItem<'_>| {
             T::decode(item.json, &resource).map_err(|error| DecodeError::new(format_args!("{:?}: {error}", item.name)))
         };

@@ -8,6 +8,7 @@ use crate::base::error::{ApiError, Error};
 use informer_core::__private::decode::decode_json;
 use informer_core::Object;
 use informer_core::object::DecodeError;
+use informer_core::wire::Verb;
 use serde::de::{DeserializeOwned, IgnoredAny};
 
 impl ApiRequest {
@@ -27,7 +28,9 @@ impl ApiRequest {
     /// [`Error::Api`] for any code but 2xx, and [`Error::Transport`] if the object does not fit the type.
     pub fn read_object<T: Object>(&self, code: u16, body: &[u8]) -> Result<T, Error> {
         let body = self.read(code, body)?;
-        note_fetched(&self.resource, body);
+        if self.verb == Verb::Get {
+            note_fetched(&self.resource, [body]);
+        }
         T::decode(body, &self.resource).map_err(|error| self.undecodable(body, error))
     }
 

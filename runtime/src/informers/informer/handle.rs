@@ -68,6 +68,9 @@ impl<T: Send + Sync + 'static> InformerHandle<T> {
     ///
     /// See the example on [`Index`].
     ///
+    /// If a controller `reads` this informer, the function also gets each object that does not decode, with empty values in
+    /// place of those that do not fit. So does a transform. That decides which calls of `read_indexed` fail.
+    ///
     /// An index stores each distinct value once, and a few bytes for each object that has the value. A value that just
     /// one object has, such as a uid, takes a few dozen bytes more.
     ///

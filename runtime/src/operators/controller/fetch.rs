@@ -49,7 +49,7 @@ fn decode_object<K: Object>(scope: Option<&ReconcileScope>, key: &Key, json: Opt
     if let Some(scope) = scope {
         scope.run.hands_out(&K::resource(), || Some(json.clone()));
     }
-    note_fetched(&K::resource(), &json);
+    note_fetched(&K::resource(), [&*json]);
     let object = if K::PROJECTION.is_some() { K::decode(&json, &K::resource()) } else { decode_json(&json) };
     object.map(Some).map_err(|error| Error::Context(format!("cannot decode {key}: {error}")))
 }

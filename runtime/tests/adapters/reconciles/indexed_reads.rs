@@ -52,6 +52,7 @@ fn store_routes(cluster: &Cluster, rng: &mut Rng) -> BTreeMap<String, Option<Vec
         cluster.put::<Route>(name, json!({"spec": spec}));
     }
     cluster.put::<Route>("unrelated", json!({"other": 1}));
+    cluster.put::<Route>("unrelated-spec", json!({"spec": {"other": 1}}));
     expected
 }
 
@@ -70,7 +71,10 @@ fn check<T: Object>(seed: u64, parent_of: fn(&Obj<T>) -> String) {
             until(|| cluster.factory.lagging().is_empty());
         }
 
-        let by_parent = routes.index("parent", parent_of);
+        // An unrelated object must not block a read even if its metadata gives it the value.
+        let by_parent = routes.index("parent", move |route| {
+            if route.key().name().starts_with("unrelated") { PARENTS[0].into() } else { parent_of(route) }
+        });
         let results = Arc::new(Mutex::new(BTreeMap::new()));
         let successes = Log::default();
         let latest = Arc::clone(&results);

@@ -142,7 +142,7 @@ fn update_of_a_cached_object_never_writes_what_the_cache_has_changed() {
         let served = serve();
         let api = client(&served).api::<ConfigMap>();
         let whole = client(&served).api_of::<DynamicObject>(ConfigMap::resource());
-        for seed in seeds(60) {
+        for seed in seeds(120) {
             let mut rng = Rng::new(seed);
             let (stored, cached) = stored_and_cached(&mut rng);
             let key = Key::new(&format!("case-{seed}"), "map");
@@ -151,8 +151,15 @@ fn update_of_a_cached_object_never_writes_what_the_cache_has_changed() {
 
             let cache = CACHES[seed as usize % CACHES.len()];
             let (factory, from_cache) = cache.read(&served, &key, cached.clone());
-            let is_from_server = rng.below(3) == 0;
-            let mut body = if is_from_server { block_on(api.get(&key)).unwrap() } else { from_cache };
+            // The response to a write is no sign that a later body has come from the server.
+            block_on(api.merge_patch(&key, &json!({}))).unwrap();
+            let source = rng.below(5);
+            let is_from_server = source < 2;
+            let mut body = match source {
+                0 => block_on(api.get(&key)).unwrap(),
+                1 => block_on(api.list(key.namespace(), &Default::default())).unwrap().items.remove(0),
+                _ => from_cache,
+            };
             body.metadata.labels.insert("edited", "true");
             let mut expected = stored.clone();
             let edited = ["a", "b", "e"][rng.below(3) as usize].to_string();
@@ -183,10 +190,10 @@ fn update_of_a_cached_object_never_writes_what_the_cache_has_changed() {
                     assert!(error.is_not_sent() && error.to_string().contains(" data"), "{context}: {error}");
                     assert_eq!(after, stored, "{context}");
                     // Without such a value, the body is the same as one from the cache.
-                    let has_uncached_value = body
-                        .data
-                        .iter()
-                        .any(|(key, value)| stored.get(key) == Some(value) && cached.get(key) != Some(value));
+                    let has_uncached_value = body.data.iter().any(|(key, value)| match cached.get(key) {
+                        Some(in_cache) => stored.get(key) == Some(value) && in_cache != value,
+                        None => stored.contains_key(key),
+                    });
                     assert!(cached != stored && !(is_from_server && has_uncached_value), "{context}: {error}");
                 }
             }

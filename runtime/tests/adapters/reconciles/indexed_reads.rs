@@ -31,7 +31,13 @@ enum Mode {
 }
 
 /// Stores random Routes. Returns the names that each parent has, or `None` if one of its Routes does not decode.
-fn store_routes(cluster: &Cluster, rng: &mut Rng) -> BTreeMap<String, Option<Vec<String>>> {
+///
+/// `last_good` has the parent of each Route when it last decoded. The index keeps that, so its read fails too.
+fn store_routes(
+    cluster: &Cluster,
+    rng: &mut Rng,
+    last_good: &mut BTreeMap<&str, &str>,
+) -> BTreeMap<String, Option<Vec<String>>> {
     let mut expected = BTreeMap::from(PARENTS.map(|parent| (parent.to_string(), Some(Vec::new()))));
     for name in ["a", "b", "c", "d"] {
         let parent = PARENTS[rng.below(3) as usize];
@@ -49,6 +55,11 @@ fn store_routes(cluster: &Cluster, rng: &mut Rng) -> BTreeMap<String, Option<Vec
             Some(names) if spec == fitting => names.push(name.into()),
             Some(_) | None => *names = None,
         }
+        if spec == fitting {
+            last_good.insert(name, parent);
+        } else if let Some(earlier) = last_good.get(name) {
+            expected.insert(earlier.to_string(), None);
+        }
         cluster.put::<Route>(name, json!({"spec": spec}));
     }
     cluster.put::<Route>("unrelated", json!({"other": 1}));
@@ -59,7 +70,8 @@ fn store_routes(cluster: &Cluster, rng: &mut Rng) -> BTreeMap<String, Option<Vec
 fn check<T: Object>(seed: u64, parent_of: fn(&Obj<T>) -> String) {
     with_cluster(|cluster| {
         let mut rng = Rng::new(seed);
-        let mut expected = store_routes(&cluster, &mut rng);
+        let mut last_good = BTreeMap::new();
+        let mut expected = store_routes(&cluster, &mut rng, &mut last_good);
         for parent in PARENTS {
             cluster.put::<ConfigMap>(parent, json!({}));
         }
@@ -104,7 +116,7 @@ fn check<T: Object>(seed: u64, parent_of: fn(&Obj<T>) -> String) {
         assert!(!has_partial_result(), "seed {seed}");
 
         // Each repair and each new misfit runs the keys that it affects.
-        expected = store_routes(&cluster, &mut rng);
+        expected = store_routes(&cluster, &mut rng, &mut last_good);
         await_results(&expected);
     });
 }

@@ -148,6 +148,8 @@ fn update_of_a_cached_object_never_writes_what_the_cache_has_changed() {
             let key = Key::new(&format!("case-{seed}"), "map");
             let object = json!({"metadata": {"namespace": key.namespace(), "name": "map"}, "data": stored});
             served.with(|server, _| server.put(&ConfigMap::resource(), &object.to_string()).unwrap());
+            // The first write drops an empty `data`, so that the second one below keeps the version.
+            block_on(api.merge_patch(&key, &json!({}))).unwrap();
 
             let cache = CACHES[seed as usize % CACHES.len()];
             let (factory, from_cache) = cache.read(&served, &key, cached.clone());

@@ -52,7 +52,7 @@ async fn reconcile(db: Obj<Db>, cx: Context<Db>) -> Result<End, ReconcileError> 
 fn controller(dbs: Controller<Db>) -> Reconciler<Db> {
     let rollout = Rollout::new(setting("IMAGE")).repair_timeout(Duration::from_secs(2)).replace_stuck_pods();
     let dbs = dbs.manages_kind::<ConfigMap>().manages_kind::<StatefulSet>().manages_kind::<Service>();
-    dbs.fetches::<Secret>().rollout(rollout).reconcile(reconcile)
+    dbs.fetches::<Secret>().rollout(rollout).reconcile(reconcile).owns_status()
 }
 
 #[tokio::main]

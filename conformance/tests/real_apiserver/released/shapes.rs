@@ -56,7 +56,9 @@ async fn main() -> std::process::ExitCode {
     let operator = match &*setting("SHAPE") {
         "replicator" => {
             let parents = spec(Resource::cluster("example.com", "v1", "replications", "Replication"));
-            operator.controller_with(parents, |it| it.fetches::<Secret>().manages_kind::<Secret>().reconcile(replicate))
+            operator.controller_with(parents, |it| {
+                it.fetches::<Secret>().manages_kind::<Secret>().reconcile(replicate).owns_status()
+            })
         }
         "reloader" => operator.namespaces([setting("NAMESPACE")]).controller_with(spec(Deployment::resource()), |it| {
             it.fetches::<Secret>().manages_kind::<Deployment>().reconcile(reload).without_status()

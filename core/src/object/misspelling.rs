@@ -34,7 +34,7 @@ fn letters(name: &[u8]) -> impl Iterator<Item = u8> {
 /// The keys of one document that may be misspelled fields.
 #[derive(Default)]
 pub(super) struct Misspellings {
-    /// For each depth, the fields of the struct that has last begun there.
+    /// For each depth, the fields of the struct that has last begun there, until they are known to have no underscore.
     structs: [Cell<Option<Names>>; MAX_DEPTH],
     suspects: RefCell<Vec<Suspect>>,
 }
@@ -60,9 +60,19 @@ impl Misspellings {
     }
 
     /// Checks the key that ends at `key_end` in `json`, and has no escapes. `path` leads to its value.
+    #[inline]
     pub(super) fn check_ignored_key(&self, json: &str, key_end: usize, path: &Path) {
-        let depth = path.depth().saturating_sub(1);
-        let Some(fields) = self.structs.get(depth).and_then(Cell::get) else { return };
+        let depth = path.depth().wrapping_sub(1);
+        if let Some(fields) = self.structs.get(depth).and_then(Cell::get) {
+            self.compare(json, key_end, path, depth, fields);
+        }
+    }
+
+    fn compare(&self, json: &str, key_end: usize, path: &Path, depth: usize, fields: Names) {
+        if !fields.iter().any(|field| field.bytes().any(|byte| byte == b'_')) {
+            self.structs[depth].set(None);
+            return;
+        }
         let before_end = &json.as_bytes()[..key_end];
         let last = before_end.last().map(u8::to_ascii_lowercase);
         let may_match = |field: &&str| {

@@ -18,6 +18,7 @@ pub mod queue {
     pub use crate::queue::debounce::end_bursts;
     pub use crate::queue::ending::{AttemptEnd, end_attempt};
     pub use crate::queue::flush::{FlushId, begin_flush, end_flush, failing_keys, has_complete_flush, is_flushed};
+    pub use crate::queue::limiter::Tokens;
     pub use crate::queue::successes::{AddMark, add_for_change, is_covered, mark_add};
 
     use crate::queue::{Ticket, WorkQueue};

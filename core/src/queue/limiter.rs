@@ -105,22 +105,38 @@ impl Bucket {
     }
 }
 
-/// The state of a [`Bucket`].
-///
-/// `next` is when the next token would be due if none were saved up. Saved tokens allow it to be up to `burst - 1`
-/// intervals in the future without causing a delay.
+/// The state of a [`Bucket`]. It starts full, and each token that is taken delays the time at which it is full again.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Tokens {
-    next: Time,
+pub struct Tokens {
+    full_at: Time,
 }
 
 impl Tokens {
-    /// Takes one token and returns the delay until it is available.
-    pub(super) fn reserve(&mut self, bucket: &Bucket, now: Time) -> Duration {
+    /// When the bucket is full again.
+    pub fn full_at(&self) -> Time {
+        self.full_at
+    }
+
+    /// The delay until a token is available.
+    pub fn delay(&self, bucket: &Bucket, now: Time) -> Duration {
         let saved = u64::try_from(bucket.every.saturating_mul(bucket.burst - 1).as_nanos()).unwrap_or(u64::MAX);
-        let due = Time::from_nanos(self.next.as_nanos().saturating_sub(saved));
-        self.next = self.next.max(now) + bucket.every;
-        due.since(now)
+        Time::from_nanos(self.full_at.as_nanos().saturating_sub(saved)).since(now)
+    }
+
+    /// Takes one token and returns the delay until it is available.
+    pub fn reserve(&mut self, bucket: &Bucket, now: Time) -> Duration {
+        let delay = self.delay(bucket, now);
+        self.full_at = self.full_at.max(now) + bucket.every;
+        delay
+    }
+
+    /// Takes one token if it is available now.
+    pub fn try_take(&mut self, bucket: &Bucket, now: Time) -> bool {
+        let is_available = self.delay(bucket, now).is_zero();
+        if is_available {
+            self.reserve(bucket, now);
+        }
+        is_available
     }
 }
 

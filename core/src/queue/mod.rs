@@ -66,7 +66,7 @@ pub(crate) mod ending;
 mod entry;
 pub(crate) mod flush;
 mod invariants;
-mod limiter;
+pub(crate) mod limiter;
 #[cfg(test)]
 mod model;
 mod origin;

@@ -25,6 +25,7 @@ use super::restore_check::Attempt;
 use super::tuning::{Tuning, why};
 use super::{Effect, ListStrategy, Reflector, State};
 use crate::object::Version;
+use crate::queue::limiter::{Bucket, Tokens};
 use crate::time::{Deadline, Duration, Time};
 use crate::wire::{ItemKind, RawItem};
 use core::cmp::Ordering;
@@ -36,10 +37,7 @@ const SHORT_WATCH_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How many rounds in a row may start at once and list: enough for the start of the process, a new leader's
 /// term, and one own write that a controller does not find in its cache.
-const BUDGET: u32 = 3;
-
-/// How long it takes to regain one round of the budget.
-const BUDGET_REFILL: Duration = Duration::from_secs(20);
+const BUDGET: Bucket = Bucket::new(Duration::from_secs(20), 3);
 
 /// How often a round repeats a probe or short watch whose failure may be permanent, before it lists.
 const MAX_RETRIES: u32 = 2;
@@ -57,29 +55,9 @@ pub(super) struct CatchUp {
     estimated_list_bytes: u64,
     /// How many other reflectors catch up at the same time and share the size limit of a list.
     siblings: u64,
-    budget: Budget,
+    budget: Tokens,
     /// The earliest start of the next round. It is delayed if the last round has left no budget.
     not_before: Time,
-}
-
-/// A bucket of [`BUDGET`] tokens. It stores only when it is full again, and each token that is taken delays that.
-#[derive(Default)]
-struct Budget {
-    full_at: Time,
-}
-
-impl Budget {
-    fn has_token(&self, now: Time) -> bool {
-        self.full_at.since(now) <= BUDGET_REFILL * (BUDGET - 1)
-    }
-
-    fn try_take(&mut self, now: Time) -> bool {
-        let has_token = self.has_token(now);
-        if has_token {
-            self.full_at = self.full_at.max(now) + BUDGET_REFILL;
-        }
-        has_token
-    }
 }
 
 #[derive(Default)]
@@ -145,8 +123,8 @@ impl CatchUp {
     }
 
     fn start_round(&mut self, now: Time, tuning: &Tuning) -> RoundRequest {
-        let is_within_budget = self.budget.try_take(now);
-        self.not_before = if self.budget.has_token(now) { now } else { now + tuning.pace };
+        let is_within_budget = self.budget.try_take(&BUDGET, now);
+        self.not_before = if self.budget.delay(&BUDGET, now).is_zero() { now } else { now + tuning.pace };
         self.in_progress = self.requested;
         self.retries = 0;
 

@@ -4,6 +4,7 @@
 //! have to probe at once. The others keep watching, for long enough to get a bookmark.
 
 use crate::object::Version;
+use crate::queue::limiter::{Bucket, Tokens};
 use crate::time::{Duration, Time};
 
 /// How many probes may start at once: enough for every informer of a usual operator.
@@ -21,8 +22,7 @@ pub trait SharedProbeBudget: Send + Sync + core::panic::RefUnwindSafe {
 /// A token bucket for probes.
 #[derive(Debug, Default)]
 pub struct ProbeBudget {
-    /// When the whole budget is available again.
-    refilled_at: Time,
+    tokens: Tokens,
     /// The newest cursor that was checked since the budget was last whole.
     newest: Version,
 }
@@ -33,15 +33,14 @@ impl ProbeBudget {
     /// A restored server passes the newest cursor last, so a cursor that is newer than all checked ones may overdraw the
     /// budget by another burst.
     pub fn try_start(&mut self, now: Time, cursor: &Version) -> bool {
-        let is_newest = self.refilled_at <= now || self.newest.is_before(cursor);
+        let is_newest = self.tokens.full_at() <= now || self.newest.is_before(cursor);
         let burst = if is_newest { 2 * BURST } else { BURST };
-        if self.refilled_at.since(now) > REFILL * (burst - 1) {
+        if !self.tokens.try_take(&Bucket::new(REFILL, burst), now) {
             return false;
         }
         if is_newest {
             self.newest = cursor.clone();
         }
-        self.refilled_at = self.refilled_at.max(now) + REFILL;
         true
     }
 }

@@ -17,14 +17,12 @@
 
 use super::backoff::Next;
 use super::{Phase, Reflector, State};
+use crate::queue::limiter::{Bucket, Tokens};
 use crate::time::{Duration, Time};
 
 /// How many times in a row one informer may raise the shared count. An aggregated server with its own versions may go
 /// backwards all the time, and must not keep the other informers listing.
-const BUDGET: u32 = 3;
-
-/// How long it takes to regain one token of the budget.
-const BUDGET_REFILL: Duration = Duration::from_secs(600);
+const BUDGET: Bucket = Bucket::new(Duration::from_secs(600), 3);
 
 /// Which of an informer's reflectors list again. A multi-namespace informer has one for each namespace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,8 +37,7 @@ pub enum Relist {
 #[derive(Debug, Default)]
 pub struct Rollbacks {
     count: u64,
-    /// The budget is a token bucket, which is full again at this time.
-    refilled_at: Time,
+    budget: Tokens,
 }
 
 impl Rollbacks {
@@ -58,11 +55,9 @@ impl Rollbacks {
         if !has_found {
             return None;
         }
-        let has_token = self.refilled_at.since(now) <= BUDGET_REFILL * (BUDGET - 1);
-        if !has_token {
+        if !self.budget.try_take(&BUDGET, now) {
             return Some(Relist::Finders);
         }
-        self.refilled_at = self.refilled_at.max(now) + BUDGET_REFILL;
         self.count += 1;
         Some(Relist::All)
     }

@@ -4,11 +4,13 @@ use super::event_queue::EventQueues;
 use super::plan_hook::PlanSwitch;
 use super::report::RequestHook;
 use super::scope::RequestScope;
-use crate::base::sync::{Mutex, deadline};
+use crate::base::sync::Mutex;
 use crate::client::transport::send_gate::WriteFence;
+use informer_core::__private::queue::Tokens;
 use informer_core::queue::Bucket;
+use informer_core::time::Time;
 use std::panic::{RefUnwindSafe, UnwindSafe};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 /// The default timeout of an API call: 65 seconds.
@@ -65,25 +67,22 @@ impl Default for ClientSettings {
 /// A token bucket for requests.
 pub struct RateLimit {
     bucket: Bucket,
-    /// When the bucket will be full again.
-    full_at: Mutex<Option<Instant>>,
+    tokens: Mutex<Tokens>,
+    /// The instant of the first request, from which `tokens` counts its time.
+    start: OnceLock<Instant>,
 }
 
 impl RateLimit {
     /// A full bucket. Panics unless `qps` is positive.
     pub fn new(qps: f64, burst: u32) -> Self {
         assert!(qps > 0.0, "the rate limit must be more than 0 requests per second, not {qps}");
-        RateLimit { bucket: Bucket::per_second(qps, burst), full_at: Mutex::new(None) }
+        RateLimit { bucket: Bucket::per_second(qps, burst), tokens: Mutex::default(), start: OnceLock::new() }
     }
 
     /// Takes a token and returns the delay until it is due. Takes none if the delay would reach `timeout`.
     pub(super) fn reserve(&self, now: Instant, timeout: Duration) -> Option<Duration> {
-        let mut full_at = self.full_at.lock();
-        let debt = full_at.map_or(Duration::ZERO, |at| at.saturating_duration_since(now));
-        let delay = debt.saturating_sub(self.bucket.every().saturating_mul(self.bucket.burst() - 1));
-        (delay < timeout).then(|| {
-            *full_at = Some(deadline(now, debt.saturating_add(self.bucket.every())));
-            delay
-        })
+        let now = Time::ZERO + now.saturating_duration_since(*self.start.get_or_init(|| now));
+        let mut tokens = self.tokens.lock();
+        (tokens.delay(&self.bucket, now) < timeout).then(|| tokens.reserve(&self.bucket, now))
     }
 }

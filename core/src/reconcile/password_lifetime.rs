@@ -1,17 +1,21 @@
 //! Keeps a password from being deleted with its parent while the data that it opens stays.
 //!
 //! An *owned password* is a create-only Secret that has neither `Child::outlive_parent` nor `Child::recreate`. If a
-//! StatefulSet with retained claims names one, the Secret loses its owner. The annotation [`OUTLIVES`] keeps it so,
-//! also while the StatefulSet is missing. The reconcile then depends on the Secret's age:
+//! StatefulSet with retained claims names one, the library removes the Secret's owner. The annotation [`OUTLIVES`] keeps
+//! it without an owner, also while the StatefulSet is missing.
 //!
-//! | The Secret | The reconcile |
-//! |---|---|
-//! | has [`CHECKED`], which it gets when it is first generated | fails in the later of the two calls |
-//! | is from an earlier release, or replaces a lost one | goes on, with one warning in the log |
+//! The program should state that choice itself. A Secret gets the annotation [`CHECKED`] when it is first generated, and
+//! the reconcile then fails until the program does. A Secret from an earlier release, or one that replaces a lost one,
+//! lacks that annotation, and causes only one warning in the log.
 //!
-//! If the later call is the Secret's, it fails after its write, because Pods may need the Secret already. If it is that
-//! of a new StatefulSet, it fails before its write, so no data is created. That of an existing one goes on, because its
-//! write may be the very edit that retains the claims. So does that of a missing one whose Secret outlives already.
+//! The mistake shows once the reconciler has applied both objects. With `CHECKED`, the second of those calls ends so:
+//!
+//! | It applies | The call | Because |
+//! |---|---|---|
+//! | The Secret | Fails after its write | Pods may need the Secret already. |
+//! | A new StatefulSet | Fails before its write | No data may be created. |
+//! | An existing StatefulSet | Goes on | Its write may be the very edit that retains the claims. |
+//! | A missing StatefulSet, whose Secret has `OUTLIVES` | Goes on | The password is safe already. |
 
 use super::caches::ChildRef;
 use super::failure::Failure;

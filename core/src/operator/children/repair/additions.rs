@@ -171,25 +171,33 @@ impl Finder<'_> {
         }
 
         let live = place.at.live;
-        let is_item = ends_at_item(&self.path);
-        let has_released_part = released.iter().any(|field| field.is_within(&path));
         let has_no_default = is_never_default(self.desired.body(), self.object, &path, live);
-        // We own a list that we have applied as empty, even if admission has filled it.
-        let fills_empty_list =
-            self.was_applied && stated.as_array().is_some_and(Vec::is_empty) && !items(live).is_empty();
+        let is_wholly_exact = is_exact && !released.iter().any(|field| field.is_within(&path));
 
-        if stated.is_null() && (is_item || (is_exact && !has_released_part)) {
-            let may_be_default = !has_no_default && !is_further_item;
-            let is_addition = place.at.others.owns_any() || !may_be_default;
-            if is_exact && is_addition && !place.at.ours.owns_any() {
-                self.add(place, may_be_default);
+        // An unstated item goes or stays as a whole, even if a part of it is released.
+        let is_unstated = stated.is_null() && (is_wholly_exact || ends_at_item(&self.path));
+        // We own a list that we have applied as empty, even if admission has filled it.
+        let was_filled = self.was_applied && stated.as_array().is_some_and(Vec::is_empty) && !items(live).is_empty();
+
+        if is_unstated {
+            if is_exact {
+                self.visit_unstated(place, !has_no_default && !is_further_item);
             }
-        } else if fills_empty_list && has_no_default && is_exact && !has_released_part {
+        } else if was_filled && has_no_default && is_wholly_exact {
             self.add(place, false);
         } else if live.is_object() {
             self.visit_fields(stated, place);
         } else {
             self.visit_items(items(stated), place);
+        }
+    }
+
+    /// Decides about a value in an exact part that we do not state, by the module's table.
+    fn visit_unstated(&mut self, place: Place<'_>, may_be_default: bool) {
+        let is_left_to_apply = place.at.ours.owns_any();
+        let is_unowned_default = may_be_default && !place.at.others.owns_any();
+        if !is_left_to_apply && !is_unowned_default {
+            self.add(place, may_be_default);
         }
     }
 

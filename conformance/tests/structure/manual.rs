@@ -52,7 +52,7 @@ fn links_lead_to_files_and_headings() {
 
 #[test]
 fn architecture_names_real_files() {
-    let sources = [files("core/src"), files("runtime/src"), files("runtime/tests")].concat();
+    let sources = [files("core/src"), files("runtime/src"), files("runtime/tests"), files("webhook/src")].concat();
     let page = read("ARCHITECTURE.md");
     let named: Vec<_> = page.split('`').skip(1).step_by(2).filter(|span| span.ends_with(".rs")).collect();
     assert!(named.len() > 20, "{named:?}");

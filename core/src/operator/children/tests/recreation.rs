@@ -352,7 +352,8 @@ fn edit_of_an_immutable_field_by_another_client_is_an_error() {
 fn replacement_is_checked_with_its_carried_values() {
     let mut server = stateful_sets();
     let set = |server: &Server, name: &str, request: u64| {
-        server.child(json!({"spec": {"serviceName": name, "request": request}})).recreate().release("/spec/limit")
+        let spec = json!({"serviceName": name, "request": request, "limit": 9});
+        server.child(json!({"spec": spec})).recreate().release("/spec/limit")
     };
     server.apply(set(&server, "a", 1)).unwrap();
     server.edit(json!({"spec": {"limit": 1}}));

@@ -4,11 +4,11 @@
 //! cargo run --profile bench -p informer-benches --example keyed_lists
 //! ```
 
-use informer_core::__private::children::{
-    Apply, ApplyMode, ApplyResponse, ApplyStep, CacheEntry, ChildMemory, Desired, Parent, Setting,
-};
 use informer_core::time::Time;
 use informer_core::{DynamicObject, Obj, Object, Resource, Uid, Version};
+use informer_operator::__private::children::{
+    Apply, ApplyMode, ApplyResponse, ApplyStep, CacheEntry, ChildMemory, Desired, Parent, Setting,
+};
 use serde_json::{Map, Value, json};
 use std::error::Error;
 use std::time::Instant;

@@ -4,8 +4,8 @@
 //! cargo run --profile bench -p informer-benches --example tracked_selectors
 //! ```
 
-use informer_core::__private::controller::{Dependencies, Query};
 use informer_core::{Key, LossyObjectMeta};
+use informer_operator::__private::controller::{Dependencies, Query};
 use std::error::Error;
 use std::time::Instant;
 

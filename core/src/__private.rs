@@ -1,17 +1,5 @@
 //! Plumbing between this project's crates. It is not public API, and can change in any release.
 
-/// Applying and pruning children.
-#[cfg(feature = "operator")]
-pub mod children {
-    pub use crate::operator::children::{
-        Apply, ApplyMode, ApplyRequest, ApplyResponse, ApplyStep, CacheEntry, ChildMemory, Deletion, Dependents,
-        Desired, DistantChild, ImmutableField, NAMESPACES, Parent, PatchFormat, PlannedWrite, Purpose, Refusal,
-        Setting, built_in_immutable_fields, can_be_child, check_distant_kind, distant_index_value,
-        immutable_fields_in_schema, is_child_of, is_prunable_child_of, is_shared, ownerless_index_value, secret_json,
-        shared_managers, unlocated_parent,
-    };
-}
-
 /// The workers and metrics of a work queue.
 pub mod queue {
     pub use crate::listener::object_change::of_quarantine;
@@ -97,19 +85,68 @@ pub mod saved {
     }
 }
 
-/// Admission of keys, backoff, echoes and tracked reads.
-#[cfg(feature = "operator")]
+/// What an operator's scheduling needs of a controller.
 pub mod controller {
-    pub use crate::controller::admission::{
-        Admission, Caches, Conditions, EarlyRuns, ExpectedEvent, HoldReason, KeyEvent, Rerun,
+    pub use crate::controller::dispatch::{
+        FOLLOW_UP_SOURCE, follow_up_after, is_queued, next_timer, pending_follow_ups,
     };
-    pub use crate::controller::backoff::Backoff;
-    pub use crate::controller::concurrency::Concurrency;
-    pub use crate::controller::dependencies::{Dependencies, Query, index_values};
-    pub use crate::controller::dispatch::{FOLLOW_UP_SOURCE, follow_up_after, next_timer, pending_follow_ups};
     pub use crate::controller::dispatch::{cancel_delay, enqueue_after, forget_key, retain_queued, skip_delays_until};
-    pub use crate::controller::echoes::{Echoes, ParentUpdate, ParentWrite, StatusChange, StatusLoop};
     pub use crate::controller::outcome::{describe_failure, message_mut};
+
+    use crate::controller::{Controller, Run, Verdict};
+    use crate::object::Key;
+    use crate::queue::Priority;
+    use crate::time::Time;
+
+    /// Starts the run of the next key that passes `may_run`, and leaves the keys below the priority `lowest` in the queue.
+    pub fn next_at_least(
+        controller: &mut Controller,
+        now: Time,
+        lowest: Priority,
+        may_run: impl FnMut(&Key, u16) -> bool,
+    ) -> Option<Run> {
+        controller.next_at_least(now, lowest, may_run)
+    }
+
+    /// Returns a key that has not passed `may_run` to the queue.
+    pub fn return_held(controller: &mut Controller, now: Time, key: Key, trigger: u16) -> bool {
+        controller.return_held(now, key, trigger)
+    }
+
+    /// Enqueues a key with normal priority, for an event whose debounce began when it `arrived`.
+    pub fn enqueue_event_since(controller: &mut Controller, now: Time, arrived: Time, key: Key, trigger: u16) {
+        controller.enqueue_event_since(now, arrived, key, Priority::Normal, trigger);
+    }
+
+    /// Makes the next run of this key wait with the backlog.
+    pub fn demote(controller: &mut Controller, run: &Run) {
+        controller.demote(run);
+    }
+
+    /// The priority with which the key of `run` has waited.
+    pub fn priority_of(run: &Run) -> Priority {
+        run.priority
+    }
+
+    /// True if the run has not failed.
+    pub fn is_success(verdict: &Verdict) -> bool {
+        verdict.is_success()
+    }
+}
+
+/// The conditions of a status.
+pub mod conditions {
+    use crate::object::Condition;
+
+    /// True if [`Condition::absent`] has made it.
+    pub fn is_absent(condition: &Condition) -> bool {
+        condition.is_absent
+    }
+
+    /// The OpenAPI schema of a condition.
+    pub fn condition_schema() -> serde_json::Value {
+        Condition::schema()
+    }
 }
 
 /// Decoding of objects.
@@ -121,7 +158,8 @@ pub mod decode {
     pub use crate::decode::filter::{Encoded, Filter};
     pub use crate::decode::job::fresh_objects;
     pub use crate::decode::parent::{
-        Misfits, Probe, Variants, approximate_parent, decode_parent, decode_status_fields, probe, probe_object,
+        IGNORE_MISFITS, Misfits, Probe, Variants, accepts_status, approximate_parent, decode_parent,
+        decode_status_fields, probe, probe_object,
     };
     pub use crate::object::json::decode_json;
     pub use crate::store::quarantine::{guessed_values, guessed_values_of_change};
@@ -131,9 +169,10 @@ pub mod decode {
 pub mod errors {
     pub use crate::controller::outcome::failure_cause;
     pub use crate::escape::shorten;
+    pub use crate::redact::secrets::FetchedSecrets;
     pub use crate::redact::sources::describe_with_sources;
-    pub use crate::redact::{MessageOrigin, redact};
-    pub use crate::wire::status::may_be_applied;
+    pub use crate::redact::{MessageOrigin, describe_json_error, redact};
+    pub use crate::wire::status::{REJECTED_WITH_500, UNKNOWN_VERSION, may_be_applied};
 }
 
 /// Namespace sets, relists, indexes and versions.
@@ -145,7 +184,7 @@ pub mod informer {
     pub use crate::informer::namespaces::plumbing::{NamespacesExt, cluster_wide_with_fallback};
     pub use crate::informer::registry::by_type_id::ByTypeId;
     pub use crate::informer::untyped::ControlInput;
-    pub use crate::object::identity::stored_version;
+    pub use crate::object::identity::{PLACEHOLDER_PREFIX, stored_version};
     pub use crate::reflector::awaiting_install::DiscoveryCache;
     pub use crate::reflector::failure::BUFFERING_ADVICE;
     pub use crate::reflector::probe_budget::{ProbeBudget, SharedProbeBudget};
@@ -157,27 +196,9 @@ pub mod informer {
     pub use crate::store::lookup::{permanent_cause, unknown_cause};
 }
 
-/// The terms of a leader or a shard.
-#[cfg(feature = "operator")]
-pub mod leader {
-    pub use crate::leader::elsewhere::{Holders, LeaseSearch, ListedLease};
-    pub use crate::leader::term::{ABORT_TIMEOUT, Activity, Holder, Term, TermAction, TermState};
-    pub use crate::sharding::members::is_alone;
-    pub use crate::sharding::outage::list_failed;
-}
-
-/// The permissions and CRDs that an operator needs.
-#[cfg(feature = "operator")]
-pub mod needs {
-    pub use crate::operator::needs::{
-        Access, ControllerUse, Differences, ExpectedVersion, Findings, KindUse, Needs, Permission, PolicyRule,
-        RELEASE_PREFIX, Reason, RulesReview, Served, Severity, StatusUse, Suspect, Usage, mark_release, roles,
-    };
-}
-
 /// JSON numbers that do not depend on serde_json's features.
 pub mod number {
-    pub use crate::object::number::{PlainValue, canonical, parse_value};
+    pub use crate::object::number::{PlainNumber, PlainValue, canonical, parse_value, serialize_members};
 }
 
 /// Paged lists.
@@ -191,6 +212,11 @@ pub mod parse {
     pub use crate::wire::quantity::{canonical_quantity, quantity};
 }
 
+/// Paths into the schemas of the built-in kinds.
+pub mod pointers {
+    pub use crate::object::protobuf::pointer::{Mismatch, first_mismatch};
+}
+
 /// Projections.
 pub mod projection {
     pub use crate::decode::codec::{projection_of, rewrites_json};
@@ -199,51 +225,6 @@ pub mod projection {
     pub use crate::object::no_metadata::NoMetadata;
     pub use crate::object::projection::{AddTheFieldMetadataOrDeclareWithoutMetadata, Projection, protobuf_schema};
     pub use crate::object::protobuf::{FieldReport, UnknownField};
-}
-
-/// Plans.
-#[cfg(feature = "operator")]
-pub mod plan {
-    pub use crate::operator::plan::{
-        Effect, ObjectName, Planner, mark_if_changed, restore_preconditions, restrict_status, restrict_warning,
-    };
-}
-
-/// The readiness of children.
-#[cfg(feature = "operator")]
-pub mod readiness {
-    pub use crate::operator::readiness::{
-        Clocks, Judge, READINESS_FIELDS, RECONCILE_FAILED, ReadinessMemory, ReadinessRule, StatusSchema,
-        check_status_is_unread, differs_only_in_status,
-    };
-}
-
-/// The state machine of a reconcile.
-#[cfg(feature = "operator")]
-pub mod reconcile {
-    pub use crate::reconcile::*;
-}
-
-/// Rollouts.
-#[cfg(feature = "operator")]
-pub mod rollout {
-    pub use crate::operator::rollout::{
-        CREATION_NOTE, Census, ParentCache, ROLLOUT_ANNOTATION, ROLLOUT_FIELDS, RolloutEnding, RolloutPhase,
-        RolloutRules, RolloutState, Slots, is_restored_child_of, restored_index_query, restored_index_values,
-    };
-}
-
-/// A parent's status.
-#[cfg(feature = "operator")]
-pub mod status {
-    pub use crate::operator::status::{StatusReport, complete_definition, status_manager};
-}
-
-/// The versions of a CRD, and what their schemas prune.
-#[cfg(feature = "operator")]
-pub mod versions {
-    pub use crate::operator::pruning::{IMPLICIT_MEMBERS, Member, Place};
-    pub use crate::operator::unconverted::check_unconverted_versions;
 }
 
 /// Updates that change only what the program has changed.
@@ -280,15 +261,17 @@ pub mod registry {
     pub use crate::informer::registry::{Fingerprint, Registry, Scope};
 }
 
-/// The assignment of shards to replicas.
-#[cfg(feature = "operator")]
-pub mod sharding {
-    pub use crate::sharding::*;
-}
-
 /// Indexes that are built or dropped outside the store's lock.
 pub mod store {
     pub use crate::store::index::{IndexBuild, PreparedIndex, RemovedIndex};
+
+    use crate::object::Obj;
+    use crate::store::Indexers;
+
+    /// Passes the values that the index `name` has for `object` to `found`.
+    pub fn index_values<T>(indexers: &Indexers<T>, name: &str, object: &Obj<T>, found: &mut dyn FnMut(&str)) {
+        indexers.visit_values(name, object, found);
+    }
 }
 
 /// Encodings that the simulator and the client share.

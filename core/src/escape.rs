@@ -1,8 +1,8 @@
-//! Escapes untrusted text for terminals, log lines and shells.
+//! Escapes untrusted text for terminals and log lines.
 
 use alloc::borrow::Cow;
 use alloc::format;
-use alloc::string::{String, ToString};
+use alloc::string::String;
 use core::fmt::{self, Write};
 
 /// Displays a value on one line, with control characters written as escape sequences.
@@ -60,21 +60,6 @@ pub fn shorten(text: &str) -> Cow<'_, str> {
     Cow::Owned(format!("{start}…{end}"))
 }
 
-/// Displays a value as one argument of a suggested command, quoted if a POSIX shell needs that.
-pub(crate) struct ShellWord<T>(pub T);
-
-impl<T: fmt::Display> fmt::Display for ShellWord<T> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let word = self.0.to_string();
-        let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"+,-./:=@_".contains(&byte);
-        // zsh expands a leading `=`.
-        if !word.is_empty() && !word.starts_with('=') && word.bytes().all(is_plain) {
-            return f.write_str(&word);
-        }
-        write!(f, "'{}'", word.replace('\'', r"'\''"))
-    }
-}
-
 /// Implements `Display` with a closure.
 struct FromFn<F>(F);
 
@@ -108,12 +93,6 @@ mod tests {
         let escaped = r#"ü\r\n\t\u{0}\u{7f}\u{9b}\u{2028}\u{202e}"\ 日本"#;
         assert_eq!(format!("{}", Escaped(text)), escaped);
         assert_eq!(format!("{}", Escaped(Escaped(text))), escaped);
-    }
-
-    #[test]
-    fn shell_word_is_quoted_only_where_needed() {
-        let words = ["a=b:1.2+c", "2(pg17)", "it's $x", "=a", ""].map(|word| ShellWord(word).to_string());
-        assert_eq!(words, ["a=b:1.2+c", "'2(pg17)'", r"'it'\''s $x'", "'=a'", "''"]);
     }
 
     #[test]

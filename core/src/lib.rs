@@ -22,8 +22,6 @@
 #![no_std]
 #![forbid(unsafe_code)]
 #![cfg_attr(docsrs, feature(doc_cfg))]
-// Lower layers have hooks that only operators call. A build with that feature still finds unused code.
-#![cfg_attr(not(feature = "operator"), allow(dead_code, unreachable_pub, unused_imports))]
 
 extern crate alloc;
 #[cfg(test)]
@@ -55,22 +53,14 @@ pub mod fifo;
 mod fnv;
 mod guard;
 pub mod informer;
-#[cfg(feature = "operator")]
-pub mod leader;
 pub mod listener;
 pub mod lister;
 pub mod object;
-#[cfg(feature = "operator")]
-pub mod operator;
 pub mod queue;
-#[cfg(feature = "operator")]
-mod reconcile;
 mod redact;
 pub mod reflector;
 pub mod rng;
 pub mod selector;
-#[cfg(feature = "operator")]
-mod sharding;
 pub mod store;
 #[cfg(test)]
 mod tests;

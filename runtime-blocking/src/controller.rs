@@ -299,7 +299,7 @@ mod tests {
     use crate::objects::Version;
     use crate::sources::{FedSpec, Feeder};
     use crate::{ContextExt, Controller, DynamicObject, Factory, Informer, Obj, Object, Outcome, Resource};
-    use informer_core::controller::{Readiness, Rollout};
+    use crate::{Readiness, Rollout};
     use serde_json::json;
     use std::time::Duration;
 

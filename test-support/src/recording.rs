@@ -2,7 +2,7 @@
 //!
 //! Each test appends lines of JSON to a file of its name. `conformance/compare-requests` normalizes and compares them.
 
-use informer_core::controller::Plan;
+use informer_operator::Plan;
 use informer_sim::__private::{enable_stable_uids, observe_requests};
 use informer_sim::{HttpRequest, Server};
 use informer_testkit::Cluster;

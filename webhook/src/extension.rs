@@ -6,7 +6,7 @@ use crate::readiness::{DEFINITIONS, StartupCheck};
 use crate::server::{Server, on_new_thread, runtime};
 use crate::{BoxError, Webhooks, certificate, outage};
 use informer_core::Key;
-use informer_core::operator::Need;
+use informer_operator::Need;
 use informer_runtime::__private::{AnyOperator, AnyWebhooks, Installation, ServeOptions, WEBHOOK_PORT, bind};
 use informer_tokio::{Client, Config};
 use serde_json::Value;

@@ -13,7 +13,7 @@
 
 use crate::path::Path;
 use crate::storage::{member_schema, pruned, with_defaults};
-use informer_core::__private::versions::IMPLICIT_MEMBERS;
+use informer_operator::__private::versions::IMPLICIT_MEMBERS;
 use serde_json::Value;
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet, HashSet};

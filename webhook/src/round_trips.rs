@@ -4,7 +4,7 @@ use crate::conversion::{Definition, TypeName, Version};
 use crate::violations::{Violation, check_converted_metadata, violations};
 use crate::{BoxError, Webhooks};
 use informer_core::__private::number::canonical;
-use informer_core::__private::versions::{Member, Place};
+use informer_operator::__private::versions::{Member, Place};
 use serde::Serialize;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;

@@ -1,7 +1,7 @@
 //! What the API server does to an object between storing it and converting it for a reader: it prunes the fields that
 //! the storage version's schema lacks, and adds that schema's defaults.
 
-use informer_core::__private::versions::Place;
+use informer_operator::__private::versions::Place;
 use serde_json::Value;
 
 /// `object` without the fields that `schema` lacks. Without a schema, nothing changes.

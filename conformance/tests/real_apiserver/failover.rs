@@ -95,10 +95,10 @@ fn start(
 
 /// Two identities, of which the first keeps a single shard when the second joins.
 fn identities() -> [&'static str; 2] {
-    use informer_core::__private::sharding::Assignment;
-    use informer_core::leader::Record;
     use informer_core::selector::Shard;
     use informer_core::time::Time;
+    use informer_operator::__private::sharding::Assignment;
+    use informer_operator::leader::Record;
     let mut view = Assignment::new("lock", ShardBy::Key, 1, "a");
     let record =
         |holder: &str| Record { version: informer_core::Version::new("1"), holder: holder.into(), duration: PATIENCE };

@@ -81,7 +81,7 @@ pub struct Run {
     ticket: Ticket,
     tracker_id: u64,
     /// The priority with which the key has waited.
-    pub(super) priority: Priority,
+    pub(crate) priority: Priority,
     deadline: Option<Time>,
     trigger: Origin,
     queued_at: Time,
@@ -198,7 +198,7 @@ impl Controller {
     }
 
     /// Like [`enqueue_event`](Self::enqueue_event), for an event whose debounce began when it `arrived`.
-    pub(super) fn enqueue_event_since(
+    pub(crate) fn enqueue_event_since(
         &mut self,
         now: Time,
         arrived: Time,
@@ -264,7 +264,7 @@ impl Controller {
     }
 
     /// Like [`next_if`](Self::next_if), but leaves the keys below the priority `lowest` in the queue.
-    pub(super) fn next_at_least(
+    pub(crate) fn next_at_least(
         &mut self,
         now: Time,
         lowest: Priority,
@@ -312,14 +312,14 @@ impl Controller {
     }
 
     /// Returns a [held](Self::next_if) key to the queue at once: with normal priority, unless it was demoted.
-    pub(super) fn return_held(&mut self, now: Time, key: Key, trigger: u16) -> bool {
+    pub(crate) fn return_held(&mut self, now: Time, key: Key, trigger: u16) -> bool {
         let priority = self.queue.returning_priority(&key);
         self.enqueue_from(now, key, priority, trigger)
     }
 
     /// Makes the next run of this key wait with the backlog, unless an event of normal priority follows this call.
     /// It is for a run that has timed out or failed slowly.
-    pub(super) fn demote(&mut self, run: &Run) {
+    pub(crate) fn demote(&mut self, run: &Run) {
         self.queue.demote(&run.ticket);
     }
 
@@ -559,7 +559,7 @@ pub fn follow_up_after(controller: &mut Controller, now: Time, key: Key, delay: 
 }
 
 /// True if `key` waits for a worker, or for the end of its debounce.
-pub(crate) fn is_queued(controller: &Controller, key: &Key) -> bool {
+pub fn is_queued(controller: &Controller, key: &Key) -> bool {
     match controller.state(key).map(|state| state.place) {
         Some(Place::Ready) => true,
         Some(Place::Idle) => controller.debounced.contains_key(key),

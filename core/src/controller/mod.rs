@@ -85,42 +85,22 @@
 //! ```
 
 pub(crate) mod acked;
-#[cfg(feature = "operator")]
-pub(crate) mod admission;
-#[cfg(feature = "operator")]
-pub(crate) mod backoff;
-#[cfg(feature = "operator")]
-pub(crate) mod concurrency;
 mod config;
-#[cfg(feature = "operator")]
-pub(crate) mod dependencies;
 pub(crate) mod dispatch;
-#[cfg(feature = "operator")]
-pub(crate) mod echoes;
-#[cfg(feature = "operator")]
-pub(crate) mod ending;
 mod finished;
 pub(crate) mod outcome;
 mod overdue;
-#[cfg(feature = "operator")]
 mod predicate;
-#[cfg(feature = "operator")]
 mod source;
 
-#[cfg(feature = "operator")]
-pub use crate::operator::{Child, IntoChild, Plan, Readiness, Rollout};
 pub use config::ControllerConfig;
 pub use dispatch::{Controller, Run};
-#[cfg(feature = "operator")]
-pub use ending::End;
 pub use finished::{Counts, Finished};
 pub use outcome::{Outcome, ReconcileError, Verdict};
 pub use overdue::Overdue;
-#[cfg(feature = "operator")]
 pub use predicate::{
     And, Any, GenerationChanged, LabelsMatch, MetadataChanged, Not, Or, Predicate, ResourceVersionChanged, Vote, When,
     annotations_changed, any, finalizers_changed, generation_changed, labels_changed, labels_match,
     resource_version_changed, when,
 };
-#[cfg(feature = "operator")]
 pub use source::{Itself, Keys, Mapped, Mapper, OwnerOf, OwnerScopeError, controller_of, itself, mapped, owners_of};

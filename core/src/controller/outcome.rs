@@ -169,7 +169,7 @@ pub enum Verdict {
 }
 
 impl Verdict {
-    pub(super) fn is_success(&self) -> bool {
+    pub(crate) fn is_success(&self) -> bool {
         matches!(self, Verdict::Done | Verdict::RequeueAfter(_))
     }
 }

@@ -43,7 +43,7 @@ impl Encoded<'_> {
     }
 
     /// `None` if the metadata does not fit `M`.
-    pub(crate) fn metadata_as<M: DeserializeOwned>(&self) -> Option<M> {
+    pub fn metadata_as<M: DeserializeOwned>(&self) -> Option<M> {
         #[derive(Deserialize)]
         struct Header<M> {
             metadata: M,

@@ -445,7 +445,7 @@ impl<S: AsRef<str>> Version<S> {
 }
 
 /// A plan puts this before a stored version, to stand for the one that a write would give its object.
-pub(crate) const PLACEHOLDER_PREFIX: &str = "planned-";
+pub const PLACEHOLDER_PREFIX: &str = "planned-";
 
 /// The version that a plan's placeholder was made from. Any other version is returned as it is.
 pub fn stored_version(version: &str) -> &str {

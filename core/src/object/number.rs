@@ -18,8 +18,10 @@ pub(crate) const KEEPS_TEXT: bool = core::mem::needs_drop::<Number>();
 /// A number without its spelling.
 #[derive(Clone, Copy, Serialize)]
 #[serde(untagged)]
-pub(crate) enum PlainNumber {
+pub enum PlainNumber {
+    /// An integer from zero up.
     Unsigned(u64),
+    /// An integer below zero.
     Negative(i64),
     /// Also `-0`, and an integer beyond 64 bits.
     Float(f64),
@@ -27,7 +29,7 @@ pub(crate) enum PlainNumber {
 
 impl PlainNumber {
     /// `None` beyond the range of `f64`.
-    pub(crate) fn of(number: &Number) -> Option<Self> {
+    pub fn of(number: &Number) -> Option<Self> {
         if let Some(unsigned) = number.as_u64() {
             Some(PlainNumber::Unsigned(unsigned))
         } else if let Some(negative @ ..0) = number.as_i64() {
@@ -85,7 +87,7 @@ impl Serialize for PlainValue<'_> {
 }
 
 /// Serializes a map, with each value as a [`PlainValue`].
-pub(crate) fn serialize_members<'a, S: Serializer>(
+pub fn serialize_members<'a, S: Serializer>(
     members: impl IntoIterator<Item = (&'a String, &'a Value)>,
     serializer: S,
 ) -> Result<S::Ok, S::Error> {

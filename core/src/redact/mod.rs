@@ -74,7 +74,7 @@ pub fn redact(message: &str, origin: MessageOrigin<'_>) -> String {
 }
 
 /// The message and position of a `serde_json` error whose input is not available.
-pub(crate) fn describe_json_error(error: &serde_json::Error) -> String {
+pub fn describe_json_error(error: &serde_json::Error) -> String {
     let message = redact_json_error(error, &Value::Null);
     match error.line() {
         0 => message,

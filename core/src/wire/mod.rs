@@ -63,7 +63,6 @@ pub(crate) use accept::{ListParser, WatchParser};
 pub(crate) use batch::foreign;
 pub use batch::{ItemKind, RawBatch, RawItem};
 pub use body::Body;
-pub(crate) use date::{rfc3339, rfc3339_seconds};
 pub use error::WireError;
 pub(crate) use excerpt::{clip, excerpt};
 #[cfg(test)]

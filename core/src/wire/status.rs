@@ -42,11 +42,11 @@ const EXPIRED_MESSAGES: [&str; 5] = [
 ];
 
 /// Precedes an API version that the server could not convert a custom resource to or from. That too precedes storage.
-pub(crate) const UNKNOWN_VERSION: &str = " an invalid group/version: ";
+pub const UNKNOWN_VERSION: &str = " an invalid group/version: ";
 
 /// kube-apiserver responds with 500 and one of these if it cannot merge an apply, or cannot reach an admission webhook. Both
 /// precede storage.
-pub(crate) const REJECTED_WITH_500: [&str; 6] = [
+pub const REJECTED_WITH_500: [&str; 6] = [
     "failed to create typed patch object",
     "failed to create typed live object",
     "failed to convert new object",

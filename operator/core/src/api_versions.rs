@@ -4,7 +4,7 @@
 //! names, every apply of that object fails with 500 (kubernetes/kubernetes#111937).
 
 use super::json::{managed_fields, union};
-use crate::operator::view::{FieldsEntry, metadata, type_of};
+use crate::view::{FieldsEntry, metadata, type_of};
 use alloc::vec::Vec;
 use serde_json::{Value, json};
 

@@ -19,9 +19,9 @@
 
 use super::children::NOTE_PREFIX;
 use super::json::hash;
-use crate::time::{Duration, Time};
 use alloc::format;
 use alloc::string::String;
+use informer_core::time::{Duration, Time};
 use serde_json::json;
 
 /// Two installations that both select a parent take it from each other, and each write runs the other again.
@@ -98,9 +98,9 @@ impl RecordWrites {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::object::{DynamicObject, Object, Resource};
-    use crate::operator::children::Parent;
+    use crate::children::Parent;
     use alloc::string::ToString;
+    use informer_core::object::{DynamicObject, Object, Resource};
 
     #[test]
     fn record_keeps_its_format_and_is_no_note_about_a_child() {
@@ -119,7 +119,8 @@ mod tests {
         });
         let sites = Resource::namespaced("example.com", "v1", "sites", "Site");
         let object =
-            crate::object::Obj::of(DynamicObject::decode(stored.to_string().as_bytes(), &sites).unwrap()).unwrap();
+            informer_core::object::Obj::of(DynamicObject::decode(stored.to_string().as_bytes(), &sites).unwrap())
+                .unwrap();
         assert!(Parent::new(&object, "site-operator".into()).unwrap().notes.is_empty());
     }
 }

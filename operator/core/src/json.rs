@@ -1,14 +1,16 @@
 //! JSON helpers for desired objects and `managedFields`.
 
-use crate::object::number::{PlainNumber, canonical, parse_value};
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
+use informer_core::__private::number::{PlainNumber, canonical, parse_value};
 use serde_json::{Map, Value};
 use xxhash_rust::xxh64::xxh64;
 
 /// Converts through text, because `to_value` would widen the `f32` 0.1 to 0.10000000149011612.
 pub(super) fn to_json(value: &dyn erased_serde::Serialize) -> Result<Value, String> {
-    serde_json::to_vec(value).and_then(parse_value).map_err(|error| crate::redact::describe_json_error(&error))
+    serde_json::to_vec(value)
+        .and_then(parse_value)
+        .map_err(|error| informer_core::__private::errors::describe_json_error(&error))
 }
 
 /// Removes null members and writes whole numbers as integers, as the server does.

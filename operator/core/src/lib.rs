@@ -1,29 +1,50 @@
-//! An operator's decisions about its children, status, readiness, rollouts and plans, and what it needs from its cluster.
+//! An operator's decisions as sans-IO state machines: children, status, readiness, rollouts, plans, leader election and
+//! shards.
 //!
-//! A reconciler states each [`Child`] that should exist. The code here decides which request that takes, if any, and a runtime
-//! sends it. The manual's page on children describes the behaviour.
+//! A reconciler states each [`Child`] that should exist. The code here decides which request that takes, if any, and a
+//! runtime sends it. Like `informer-core`, on which it builds, this crate has no clock, threads, locks or sockets.
+//!
+//! Programs use it through the feature `operator` of an adapter such as `informer-tokio`, which re-exports what they need.
+//! The manual's pages on the reconciler and on children describe the behaviour.
+#![no_std]
+#![forbid(unsafe_code)]
+#![cfg_attr(docsrs, feature(doc_cfg))]
 
-pub(crate) mod api_versions;
-pub(crate) mod children;
-pub(crate) mod field_mask;
+extern crate alloc;
+#[cfg(test)]
+extern crate std;
+
+#[doc(hidden)]
+pub mod __private;
+mod api_versions;
+mod children;
+mod controller;
+mod field_mask;
 mod fieldset;
-pub(crate) mod installation;
-pub(crate) mod json;
-pub(crate) mod needs;
+mod installation;
+mod json;
+pub mod leader;
+mod needs;
 mod openapi;
-pub(crate) mod plan;
-pub(crate) mod pods;
-pub(crate) mod pruning;
-pub(crate) mod readiness;
-pub(crate) mod ready_notes;
+mod plan;
+mod pods;
+mod pruning;
+mod readiness;
+mod ready_notes;
+mod reconcile;
 mod releases;
-pub(crate) mod rollout;
-pub(crate) mod status;
-pub(crate) mod unconverted;
-pub(crate) mod view;
-pub(crate) mod volumes;
+mod rollout;
+mod sharding;
+mod shell_word;
+mod status;
+#[cfg(test)]
+mod tests;
+mod unconverted;
+mod view;
+mod volumes;
 
 pub use children::{Child, IntoChild};
+pub use controller::ending::End;
 pub use needs::{CheckReport, Need};
 pub use plan::Plan;
 pub use readiness::Readiness;

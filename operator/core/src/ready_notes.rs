@@ -20,11 +20,11 @@
 //! - `waiting`: Under a rollout, the reconciler has not completed. This word counts only while `ReadyNotes` and `Ready`
 //!   have the same reason, because an earlier release changes `Ready` and leaves the notes.
 
-use crate::object::Condition;
-use crate::operator::view::{self, ConditionView, conditions};
+use crate::view::{self, ConditionView, conditions};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::String;
+use informer_core::object::Condition;
 use serde_json::Value;
 
 const FORMAT: &str = "1";
@@ -86,7 +86,10 @@ impl ReadyNotes {
         message.extend(self.lost.iter().take(MAX_LOST).map(|name| format!(" {LOST}{name}{LOST_ENDING}")));
         message.extend(self.inputs.iter().take(MAX_INPUTS).map(|(id, version)| format!(" {READ}{id}={version}")));
         message.extend(self.workloads.iter().map(|(kind, count)| format!(" {WORKLOADS}{kind}={count}")));
-        Condition { type_: condition_type, message, ..ready.clone() }
+        let mut notes = ready.clone();
+        notes.type_ = condition_type;
+        notes.message = message;
+        notes
     }
 
     /// The type of the condition with the notes. A controller may give `Ready` another type.

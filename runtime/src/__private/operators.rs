@@ -27,7 +27,7 @@ pub use crate::operators::program::{
 pub use crate::operators::reconcile::{Pending, SendRequest, run_blocking};
 #[cfg(feature = "main")]
 pub use clap::Args;
-pub use informer_core::__private::reconcile::Policy;
+pub use informer_operator::__private::reconcile::Policy;
 
 /// Gives a controller the defaults of `informer-kube`.
 pub fn for_kube<T: informer_core::Object>(builder: ControllerBuilder<T>) -> ControllerBuilder<T> {

@@ -15,16 +15,18 @@ pub use crate::operators::manager::{ManagerError, ManagerHandle, ManagerOptions,
 #[cfg(feature = "operator")]
 pub use crate::operators::sharding::Sharding;
 pub use crate::{Config, Error};
-pub use informer_core::controller::ReconcileError;
 #[cfg(feature = "operator")]
-pub use informer_core::controller::{Child, End, Outcome, Plan, Readiness, Rollout};
+pub use informer_core::controller::Outcome;
+pub use informer_core::controller::ReconcileError;
 pub use informer_core::listener::Notification;
 pub use informer_core::object::{Condition, DynamicObject, Key, Meta, Metadata, MetadataOnly, Obj, Object, Resource};
-#[cfg(feature = "operator")]
-pub use informer_core::operator::{CheckReport, Need, ParentStatus};
 pub use informer_core::selector::{FieldSelector, LabelSelector, ShardBy};
 pub use informer_core::store::Lookup;
 pub use informer_core::{impl_object, projection};
+#[cfg(feature = "operator")]
+pub use informer_operator::{CheckReport, Need, ParentStatus};
+#[cfg(feature = "operator")]
+pub use informer_operator::{Child, End, Plan, Readiness, Rollout};
 #[cfg(feature = "metrics")]
 pub use prometheus_client;
 
@@ -83,14 +85,14 @@ pub mod monitoring {
 /// The parts of an object, owner references and conditions.
 pub mod objects {
     pub use crate::client::api::set_condition;
-    #[cfg(feature = "operator")]
-    pub use informer_core::controller::IntoChild;
     pub use informer_core::object::{
         AsObject, DecodeError, Foreign, ForeignProtobuf, Identity, KeyError, KeyRef, LossyObjectMeta, ManagedFields,
         OwnerError, OwnerRef, OwnerReference, OwnersMut, ParseResourceError, StatusCondition, StringMap, Uid, UidRef,
         UpdateBody, Version, VersionRef, controller_reference, set_controller_reference, set_owner_reference,
     };
     pub use informer_core::wire::parse_quantity;
+    #[cfg(feature = "operator")]
+    pub use informer_operator::IntoChild;
 }
 
 /// Retry delays, and a work queue for use without a controller.

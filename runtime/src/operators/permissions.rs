@@ -2,7 +2,7 @@
 
 use crate::client::api::RequestReport;
 use crate::client::api::tracked_write::TargetPath;
-use informer_core::__private::needs::{Access, Permission};
+use informer_operator::__private::needs::{Access, Permission};
 use percent_encoding::percent_decode_str;
 
 impl RequestReport {

@@ -31,7 +31,7 @@ struct Replica {
 impl Replica {
     fn start(site: &Site, reconciler: fn(Controller<Db>) -> Reconciler<Db>) -> Replica {
         let mut crd = crd();
-        informer_core::__private::status::complete_definition(&mut crd, true, &[]);
+        informer_operator::__private::status::complete_definition(&mut crd, true, &[]);
         site.cluster.apply(&crd.to_string()).unwrap();
         let operator = site.operator().controller(reconciler).options(|options| options.handle_signals(false));
         let manager = operator.manager(Client::connect(site.cluster.config()).unwrap()).unwrap();

@@ -50,7 +50,7 @@ impl Scene {
 
     fn with_deadline(site: Site, cleanup: Cleanup, spec: Value, deadline: Option<Duration>) -> Scene {
         let mut crd = crd();
-        informer_core::__private::status::complete_definition(&mut crd, true, &[]);
+        informer_operator::__private::status::complete_definition(&mut crd, true, &[]);
         site.cluster.apply(&crd.to_string()).unwrap();
         site.cluster.apply("{apiVersion: v1, kind: ConfigMap, metadata: {name: target, namespace: shop}}").unwrap();
         site.create("a", spec);

@@ -17,7 +17,7 @@ use super::databases::{Share, operator};
 use super::{Objects, put};
 use crate::one_way::condition;
 use informer_blocking::prelude::Child;
-use informer_core::__private::needs::mark_release;
+use informer_operator::__private::needs::mark_release;
 use informer_runtime::__private::{ManifestOptions, manifests};
 use informer_testkit::Cluster;
 use serde_json::{Value, json};

@@ -10,8 +10,8 @@ mod operator;
 mod tenants;
 mod tenants_operator;
 
-use informer_core::__private::needs::mark_release;
 use informer_core::Resource;
+use informer_operator::__private::needs::mark_release;
 use informer_testkit::Cluster;
 use operator::operator;
 use serde_json::Value;

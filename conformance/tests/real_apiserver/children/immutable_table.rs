@@ -1,7 +1,7 @@
 //! Checks the core's table of immutable fields against the server: each refuses an update, and the child is then recreated.
 
 use super::*;
-use informer_core::__private::children::built_in_immutable_fields;
+use informer_operator::__private::children::built_in_immutable_fields;
 use std::collections::BTreeSet;
 
 /// The pointer in the table, and a merge patch that changes that field.

@@ -31,7 +31,7 @@ const MAX_EDITS: usize = 2_000;
 
 /// A member of a status that makes `ParentStatus` ignore misfits, since serde cannot pass an option to a nested type. It is
 /// added only in memory, and `ParentStatus` removes it.
-pub(crate) const IGNORE_MISFITS: &str = "informer:ignore-misfits";
+pub const IGNORE_MISFITS: &str = "informer:ignore-misfits";
 
 /// The library writes these members of a status whatever the type is, so they must not lock a parent out.
 const LIBRARY_MEMBERS: [&str; 2] = ["conditions", "observedGeneration"];
@@ -113,7 +113,7 @@ pub fn decode_status_fields<F: DeserializeOwned>(
 }
 
 /// True unless the type of `probe` refuses this status.
-pub(crate) fn accepts_status(probe: Probe, status: &Value) -> bool {
+pub fn accepts_status(probe: Probe, status: &Value) -> bool {
     probe(&json!({"status": status})).err().is_none_or(|misfit| !misfit.is_within("/status"))
 }
 

@@ -9,8 +9,7 @@ mod de;
 mod fields;
 mod node;
 mod omitted;
-#[cfg(feature = "operator")]
-mod pointer;
+pub(crate) mod pointer;
 pub(crate) mod reader;
 mod schema;
 #[cfg(feature = "protobuf")]
@@ -24,8 +23,6 @@ mod timestamp;
 mod validate;
 
 pub use fields::{FieldReport, UnknownField};
-#[cfg(feature = "operator")]
-pub(crate) use pointer::Mismatch;
 
 use super::projection::inspect::Inspector;
 use super::{DecodeError, Object, Resource};

@@ -6,7 +6,8 @@ use crate::object::Resource;
 use alloc::string::String;
 
 /// Why a segment of a path selects nothing.
-pub(crate) enum Mismatch {
+pub enum Mismatch {
+    /// The struct has no such field.
     UnknownField,
     /// It names an item of a list whose items have no `name`.
     NamelessItem,
@@ -25,20 +26,18 @@ enum Selected {
     Any,
 }
 
-impl Schema {
-    /// The index of the first segment that selects nothing in `resource`, and why. `None` if there is none, or if the
-    /// schema is unknown. A list item is given by its `name`, and `*` stands for all items or members.
-    pub(crate) fn first_mismatch(resource: &Resource, path: &[String]) -> Option<(usize, Mismatch)> {
-        let Schema(kind) = Schema::negotiable(resource, false)?;
-        let mut selected = Selected::Struct(kind.message);
-        for (index, segment) in path.iter().enumerate() {
-            match selected.below(segment) {
-                Ok(below) => selected = below,
-                Err(mismatch) => return Some((index, mismatch)),
-            }
+/// The index of the first segment that selects nothing in `resource`, and why. `None` if there is none, or if the
+/// schema is unknown. A list item is given by its `name`, and `*` stands for all items or members.
+pub fn first_mismatch(resource: &Resource, path: &[String]) -> Option<(usize, Mismatch)> {
+    let Schema(kind) = Schema::negotiable(resource, false)?;
+    let mut selected = Selected::Struct(kind.message);
+    for (index, segment) in path.iter().enumerate() {
+        match selected.below(segment) {
+            Ok(below) => selected = below,
+            Err(mismatch) => return Some((index, mismatch)),
         }
-        None
     }
+    None
 }
 
 impl Selected {

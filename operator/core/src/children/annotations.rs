@@ -15,11 +15,11 @@ use super::former_parent::FormerParent;
 use super::immutable::ImmutableField;
 use super::marker::{FIELDS_ANNOTATION, LEASE_ANNOTATION, PARENT_ANNOTATION, STATED_ZERO_ANNOTATION};
 use super::parent::Parent;
-use crate::object::Resource;
-use crate::operator::view::WorkloadView;
+use crate::view::WorkloadView;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use informer_core::object::Resource;
 use serde_json::Value;
 
 /// What is known about the immutable fields in the schema of the child's kind.

@@ -12,8 +12,8 @@ use super::marker::{ANNOTATION, CREATE_ONLY_HASH, Marker, content_hash};
 use super::parent::Parent;
 use super::policy::{Lifetime, Policy};
 use super::release::Released;
-use crate::operator::json::{hash, members, remove};
-use crate::operator::view::type_of;
+use crate::json::{hash, members, remove};
+use crate::view::type_of;
 use alloc::string::{String, ToString};
 use serde_json::Value;
 

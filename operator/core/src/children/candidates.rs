@@ -3,10 +3,10 @@
 use super::distant::DistantChild;
 use super::marker::ANNOTATION;
 use super::shared;
-use crate::decode::filter::Encoded;
-use crate::object::{Meta, OwnerRef, Resource};
 use alloc::string::String;
 use alloc::vec::Vec;
+use informer_core::__private::decode::Encoded;
+use informer_core::object::{Meta, OwnerRef, Resource};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 

@@ -5,7 +5,7 @@
 use super::coverage::is_built_in;
 use super::desired::Desired;
 use super::note::{Carried, Note};
-use crate::operator::json::items;
+use crate::json::items;
 use alloc::string::ToString;
 use alloc::vec::Vec;
 use serde_json::{Value, json};

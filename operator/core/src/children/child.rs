@@ -1,10 +1,10 @@
 //! [`Child`]: an object that a reconciler wants to exist.
 
-use crate::object::Object;
-use crate::operator::json::to_json;
+use crate::json::to_json;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt;
+use informer_core::object::Object;
 use serde::Serialize;
 use serde_json::Value;
 
@@ -24,7 +24,7 @@ use serde_json::Value;
 /// `cx.apply_child` also takes the object itself, so you need a `Child` only for its options.
 ///
 /// ```
-/// # mod informer_tokio { pub use informer_core::controller::Child; }
+/// # mod informer_tokio { pub use informer_operator::Child; }
 /// use informer_tokio::Child;
 /// use serde_json::json;
 ///
@@ -354,7 +354,7 @@ impl Child {
     /// The option is an error for a shared or create-only child.
     ///
     /// ```
-    /// # mod informer_tokio { pub use informer_core::controller::Child; }
+    /// # mod informer_tokio { pub use informer_operator::Child; }
     /// use informer_tokio::Child;
     /// use serde_json::json;
     ///

@@ -3,8 +3,8 @@
 //! A body with a `uid` was read from the server. Nobody would remove its finalizers from a copy, so a pruned copy would
 //! stay for good. But the object that was read may be the child itself, which only the stored child's uid shows.
 
-use crate::operator::json::{items, remove};
-use crate::operator::view::metadata;
+use crate::json::{items, remove};
+use crate::view::metadata;
 use serde_json::Value;
 
 /// The members of the metadata that belong to one object, although a client sets them.

@@ -4,9 +4,9 @@
 //! no schema, and does not compare values, which the server normalises. But a set says nothing about the order of a
 //! keyed list, about an empty one, or about the keys of a map that it has as a leaf. There the object itself is read.
 
-use crate::operator::fieldset::{FieldCursor, FieldSet, field_element, pair};
-use crate::operator::json::{is_empty, items, managed_fields, members};
-use crate::operator::view::{FieldsEntry, metadata, type_of};
+use crate::fieldset::{FieldCursor, FieldSet, field_element, pair};
+use crate::json::{is_empty, items, managed_fields, members};
+use crate::view::{FieldsEntry, metadata, type_of};
 use alloc::string::String;
 use alloc::vec::Vec;
 use serde_json::Value;

@@ -2,9 +2,9 @@
 
 use super::note::{Note, Notes, noted_child};
 use super::parent::{Parent, annotations_patch};
-use crate::object::{Key, Resource};
 use alloc::collections::BTreeMap;
 use alloc::string::String;
+use informer_core::object::{Key, Resource};
 use serde_json::{Map, Value};
 
 /// The children of one parent that have existed, and whose data cannot be created again. It is lost in a restart.

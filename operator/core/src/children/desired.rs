@@ -18,15 +18,15 @@ use super::policy::{Lifetime, Policy, Updates};
 use super::release::Released;
 use super::rendered::Rendered;
 use super::unset_labels::check_selectors;
-use crate::object::{Key, OwnerReference, Resource, UidRef};
-use crate::operator::json::{hash, items, members, normalize, normalize_numbers, remove, text};
-use crate::operator::view::{MetadataView, WorkloadView, metadata, type_of};
-use crate::selector::LabelSelector;
+use crate::json::{hash, items, members, normalize, normalize_numbers, remove, text};
+use crate::view::{MetadataView, WorkloadView, metadata, type_of};
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use base64::Engine;
+use informer_core::object::{Key, OwnerReference, Resource, UidRef};
+use informer_core::selector::LabelSelector;
 use serde_json::{Value, json};
 
 /// Present if the child was copied from a stored object.

@@ -11,10 +11,10 @@ use super::coverage::is_built_in_group;
 use super::marker::{ANNOTATION, Marker, Origin};
 use super::parent::Parent;
 use super::retention::{Retention, is_workload};
-use crate::object::{Key, Meta, OwnerReference, Resource};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use informer_core::object::{Key, Meta, OwnerReference, Resource};
 use serde_json::Value;
 
 /// The resource of the owners of distant children.

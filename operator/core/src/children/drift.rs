@@ -8,8 +8,8 @@ use super::coverage::{Coverage, coverage};
 use super::desired::Desired;
 use super::marker::ANNOTATION;
 use super::parent::Parent;
-use crate::operator::json::members;
-use crate::operator::view::metadata;
+use crate::json::members;
+use crate::view::metadata;
 use serde_json::Value;
 
 #[derive(Debug, PartialEq, Eq)]

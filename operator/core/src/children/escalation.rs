@@ -1,10 +1,10 @@
 //! Explains a 403 for a child that grants permissions. RBAC lets a client grant only those that it holds.
 
-use crate::object::Resource;
-use crate::operator::json::{items, text};
+use crate::json::{items, text};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use informer_core::object::Resource;
 use serde_json::Value;
 
 /// The declarations that allow `child`, if it is a role or a binding.

@@ -2,8 +2,8 @@
 
 use super::immutable::Pointer;
 use super::release::check_selection;
-use crate::operator::json::items;
-use crate::operator::view::type_of;
+use crate::json::items;
+use crate::view::type_of;
 use alloc::format;
 use alloc::string::String;
 use serde_json::Value;

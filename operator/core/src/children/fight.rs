@@ -10,11 +10,11 @@
 //! Writes with new contents are flagged too, but never delayed.
 
 use super::rival::{Client, Rival};
-use crate::object::Key;
-use crate::time::{Duration, Time};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use informer_core::object::Key;
+use informer_core::time::{Duration, Time};
 
 /// A child is flagged after this many writes in a row. Corrections are delayed once as many were for the same fields.
 const THRESHOLD: u32 = 5;

@@ -13,10 +13,10 @@
 
 use super::marker::{ANNOTATION, Marker, PARENT_ANNOTATION};
 use super::parent::Parent;
-use crate::object::{Key, Meta, Resource};
-use crate::operator::view::metadata;
+use crate::view::metadata;
 use alloc::format;
 use alloc::string::String;
+use informer_core::object::{Key, Meta, Resource};
 use serde_json::Value;
 
 /// Where the server has a parent, if it still exists.

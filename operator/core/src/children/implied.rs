@@ -12,9 +12,9 @@
 use super::desired::Desired;
 use super::exact::is_network_policy;
 use super::parent::Parent;
-use crate::operator::fieldset::FieldSet;
-use crate::operator::json::{is_empty, items, managed_fields, text, union};
-use crate::operator::view::{metadata, type_of};
+use crate::fieldset::FieldSet;
+use crate::json::{is_empty, items, managed_fields, text, union};
+use crate::view::{metadata, type_of};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;

@@ -6,13 +6,13 @@
 use super::marker::content_hash;
 use super::note::NOTE_PREFIX;
 use super::tracking::{TrackingKeys, is_harmless, is_tracking_key};
-use crate::operator::json::{items, members, pointer_segment, remove, text};
-use crate::operator::rollout::ROLLOUT_ANNOTATION;
-use crate::operator::view::{WorkloadView, type_of};
-use crate::selector::LabelSelector;
+use crate::json::{items, members, pointer_segment, remove, text};
+use crate::rollout::ROLLOUT_ANNOTATION;
+use crate::view::{WorkloadView, type_of};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use informer_core::selector::LabelSelector;
 use serde_json::Value;
 
 /// A child as it is stated, with all the keys that it inherits.

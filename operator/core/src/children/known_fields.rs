@@ -4,15 +4,15 @@
 //! kind is not checked, because its installed CRD may be older than the one that the program was written for.
 
 use super::immutable::Pointer;
-use crate::object::protobuf::Mismatch;
-use crate::object::{Resource, Schema};
 use alloc::format;
 use alloc::string::String;
+use informer_core::__private::pointers::{Mismatch, first_mismatch};
+use informer_core::object::Resource;
 use serde_json::Value;
 
 /// Fails, with the cause, if no object of `resource` has a field at `pointer`.
 pub(super) fn check_known(pointer: &Pointer, resource: &Resource, body: &Value) -> Result<(), String> {
-    let Some((index, mismatch)) = Schema::first_mismatch(resource, &pointer.0) else { return Ok(()) };
+    let Some((index, mismatch)) = first_mismatch(resource, &pointer.0) else { return Ok(()) };
     // A field that the child states may be newer than the schemas, and the server refuses it if it does not exist.
     if !Pointer(pointer.0[..=index].into()).select(body).is_null() {
         return Ok(());

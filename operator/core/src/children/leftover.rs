@@ -31,9 +31,9 @@ use super::desired::owners_with;
 use super::marker::{ANNOTATION, Marker};
 use super::parent::Parent;
 use super::step::{Stored, guarded};
-use crate::object::Meta;
-use crate::operator::json::{field, managed_fields};
-use crate::operator::view::{OwnerView, metadata};
+use crate::json::{field, managed_fields};
+use crate::view::{OwnerView, metadata};
+use informer_core::object::Meta;
 use serde_json::{Value, json};
 
 /// The next request for a leftover object.

@@ -1,8 +1,8 @@
 //! [`Marker`]: the annotation that identifies a child. It is a stored format; see `INTERNALS.md`.
 
-use crate::object::{Key, Meta};
-use crate::operator::view::{OwnerView, metadata};
+use crate::view::{OwnerView, metadata};
 use core::fmt;
+use informer_core::object::{Key, Meta};
 use serde_json::Value;
 
 pub(super) const ANNOTATION: &str = "informer-child";
@@ -12,7 +12,7 @@ pub(super) const LEASE_ANNOTATION: &str = "informer-child-lease";
 pub(super) const STATED_ZERO_ANNOTATION: &str = "informer-child-stated-zero";
 
 /// The annotations that the library writes on a child.
-pub(in crate::operator) const OWN_ANNOTATIONS: [&str; 5] =
+pub(crate) const OWN_ANNOTATIONS: [&str; 5] =
     [ANNOTATION, FIELDS_ANNOTATION, PARENT_ANNOTATION, LEASE_ANNOTATION, STATED_ZERO_ANNOTATION];
 
 /// The content hash of a create-only child, whose contents are never compared.
@@ -106,7 +106,7 @@ pub fn is_prunable_child_of(object: &impl Meta, manager: Option<&str>) -> bool {
 }
 
 /// The hash of what was last applied to a child.
-pub(in crate::operator) fn content_hash(object: &Value) -> Option<u64> {
+pub(crate) fn content_hash(object: &Value) -> Option<u64> {
     Marker::of(object).map(|marker| marker.hash)
 }
 

@@ -6,11 +6,11 @@ use super::immutable::ImmutableField;
 use super::note::{Carried, Note};
 use super::refusal::Refusal;
 use super::repair::Diagnosis;
-use crate::object::{Uid, Version};
-use crate::time::Time;
 use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::vec::Vec;
+use informer_core::object::{Uid, Version};
+use informer_core::time::Time;
 
 /// What earlier calls have found out about a child.
 #[derive(Clone, Default)]

@@ -26,13 +26,13 @@
 //! except in selectors and Pod labels. The labels of Helm and Flux are not left out. An existing child keeps its
 //! copies, and a claim template keeps those labels after the parent has lost them.
 
-use crate::object::{Key, Meta, Resource};
-use crate::operator::json::{members, text};
-use crate::operator::view::metadata;
+use crate::json::{members, text};
+use crate::view::metadata;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use informer_core::object::{Key, Meta, Resource};
 use serde_json::Value;
 
 pub(crate) const NOTE_PREFIX: &str = "informer-note-";

@@ -6,11 +6,11 @@
 use super::former_parent::recorded_name;
 use super::marker::{ANNOTATION, Marker};
 use super::parent::Parent;
-use crate::object::Meta;
 use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use informer_core::object::Meta;
 use serde_json::Value;
 
 /// The index value of an object in `namespace` that has no controlling owner. `None` if it is no child.

@@ -11,9 +11,9 @@
 use super::parent::Parent;
 use super::relation::Relation;
 use super::release::Released;
-use crate::operator::fieldset::{FieldSet, item_element, subtract};
-use crate::operator::json::{is_empty, is_leaf, managed_fields, members, remove, union};
-use crate::operator::view::{FieldsEntry, type_of};
+use crate::fieldset::{FieldSet, item_element, subtract};
+use crate::json::{is_empty, is_leaf, managed_fields, members, remove, union};
+use crate::view::{FieldsEntry, type_of};
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::cmp::Reverse;

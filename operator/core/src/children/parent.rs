@@ -3,17 +3,17 @@
 use super::marker::{Marker, Origin};
 use super::note::{NOTE_PREFIX, Note, Notes};
 use super::tracking::TrackingKeys;
-use crate::object::{
-    Key, LossyObjectMeta, Meta, Obj, Object, OwnerError, OwnerReference, Resource, Version, controller_reference,
-    stored_version,
-};
-use crate::operator::json::hash;
-use crate::operator::view::metadata;
+use crate::json::hash;
+use crate::view::metadata;
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::sync::Arc;
 use core::hash::BuildHasher;
 use foldhash::quality::FixedState;
+use informer_core::__private::informer::stored_version;
+use informer_core::object::{
+    Key, LossyObjectMeta, Meta, Obj, Object, OwnerError, OwnerReference, Resource, Version, controller_reference,
+};
 use serde_json::{Value, json};
 
 /// The object that is being reconciled, as the reconciler saw it.

@@ -1,7 +1,7 @@
 //! [`Policy`]: the options of a child, checked and parsed.
 
 use super::child::{Dependents, Options};
-use crate::operator::view::type_of;
+use crate::view::type_of;
 use alloc::format;
 use alloc::string::String;
 use serde_json::Value;

@@ -1,10 +1,11 @@
 //! [`Refusal`]: why a request has failed, and who has refused it.
 
-use crate::operator::json::{hash, items, text};
-use crate::redact::{MessageOrigin, redact};
-use crate::wire::status::{Status, UNKNOWN_VERSION};
+use crate::json::{hash, items, text};
 use alloc::string::String;
 use alloc::vec::Vec;
+use informer_core::__private::errors::UNKNOWN_VERSION;
+use informer_core::__private::errors::{MessageOrigin, redact};
+use informer_core::wire::Status;
 use serde_json::Value;
 
 /// These two bound the memory of an error.

@@ -2,7 +2,7 @@
 
 use super::marker::{Marker, Origin};
 use super::parent::Parent;
-use crate::operator::view::{OwnerView, metadata};
+use crate::view::{OwnerView, metadata};
 use alloc::format;
 use alloc::string::String;
 use serde_json::Value;

@@ -9,8 +9,8 @@
 //! | Add a list item without the field's initial value | [`initialize_new_items`](Released::initialize_new_items) |
 
 use super::immutable::Pointer;
-use crate::operator::fieldset::{FieldSet, field_element};
-use crate::operator::json::{items, remove, text};
+use crate::fieldset::{FieldSet, field_element};
+use crate::json::{items, remove, text};
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::String;

@@ -26,8 +26,8 @@ use super::marker::ANNOTATION;
 use super::parent::Parent;
 use super::rendered::Rendered;
 use super::tracking::add_stored_claim_labels;
-use crate::operator::json::{hash, is_empty, remove};
-use crate::operator::view::type_of;
+use crate::json::{hash, is_empty, remove};
+use crate::view::type_of;
 use alloc::boxed::Box;
 use serde_json::{Value, json};
 

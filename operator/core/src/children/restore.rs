@@ -7,11 +7,11 @@ use super::parent::Parent;
 use super::relation::Relation;
 use super::retention::{Retention, is_workload};
 use super::step::{ANCHOR, MUST_NOT_EXIST};
-use crate::object::Resource;
-use crate::operator::fieldset::FieldSet;
-use crate::operator::json::members;
-use crate::operator::view::metadata;
+use crate::fieldset::FieldSet;
+use crate::json::members;
+use crate::view::metadata;
 use alloc::vec::Vec;
+use informer_core::object::Resource;
 use serde_json::Value;
 
 /// The apply that creates the child whose last state was `deleted`.

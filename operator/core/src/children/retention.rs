@@ -2,10 +2,10 @@
 
 use super::coverage::is_built_in_group;
 use super::marker::{CREATE_ONLY_HASH, content_hash};
-use crate::object::Resource;
-use crate::operator::json::{items, members, text};
+use crate::json::{items, members, text};
 use alloc::string::String;
 use alloc::vec::Vec;
+use informer_core::object::Resource;
 use serde_json::Value;
 
 /// The members of a Pod's spec that refer to a Secret.

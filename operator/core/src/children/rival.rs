@@ -4,8 +4,8 @@ use super::coverage::{Coverage, coverage};
 use super::desired::Desired;
 use super::marker::{ANNOTATION, LEASE_ANNOTATION, Marker};
 use super::parent::Parent;
-use crate::operator::fieldset::{FieldSet, describe, field_element};
-use crate::operator::view::{FieldsEntry, metadata};
+use crate::fieldset::{FieldSet, describe, field_element};
+use crate::view::{FieldsEntry, metadata};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -80,7 +80,7 @@ impl Desired {
 
 impl Rival {
     /// Finds who has changed the field at the path elements `path`: the latest of the entries `others` that owns it.
-    pub(in crate::operator) fn at<'a>(path: &[String], others: impl Iterator<Item = FieldsEntry<'a>>) -> Rival {
+    pub(crate) fn at<'a>(path: &[String], others: impl Iterator<Item = FieldsEntry<'a>>) -> Rival {
         let owns_field = |entry: &FieldsEntry<'_>| FieldSet(entry.fields()).covers(path);
         // A client that removes a field leaves no entry for it.
         let writer = others.filter(owns_field).max_by_key(|entry| entry.time().text().unwrap_or_default());
@@ -108,7 +108,7 @@ impl Rival {
     }
 
     /// True if `managedFields` show the other client.
-    pub(in crate::operator) fn is_named(&self) -> bool {
+    pub(crate) fn is_named(&self) -> bool {
         self.client != Client::Unknown
     }
 }

@@ -1,7 +1,7 @@
 //! Which Pods a workload selects, and whether it will adopt them if it is recreated.
 
-use crate::operator::json::{items, members, text};
-use crate::operator::view::{WorkloadView, metadata, type_of};
+use crate::json::{items, members, text};
+use crate::view::{WorkloadView, metadata, type_of};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;

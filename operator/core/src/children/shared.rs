@@ -11,13 +11,13 @@ use super::marker::{Marker, OWN_ANNOTATIONS};
 use super::parent::Parent;
 use super::step::guarded;
 use super::unset_labels::check_selectors;
-use crate::object::{DynamicObject, Key, Resource};
-use crate::operator::fieldset::{FieldSet, field_element};
-use crate::operator::json::{hash, is_empty, is_leaf, items, managed_fields, members, normalize, remove};
-use crate::operator::view::{FieldsEntry, MetadataView, metadata, type_of};
+use crate::fieldset::{FieldSet, field_element};
+use crate::json::{hash, is_empty, is_leaf, items, managed_fields, members, normalize, remove};
+use crate::view::{FieldsEntry, MetadataView, metadata, type_of};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use informer_core::object::{DynamicObject, Key, Resource};
 use serde_json::{Value, json};
 
 /// These two are parts of a field manager's name, which is a stored format; see `INTERNALS.md`.

@@ -4,13 +4,13 @@
 //! a child that has its key, and a key that changes in a template restarts Pods or is refused.
 
 use super::marker::OWN_ANNOTATIONS;
-use crate::object::Meta;
-use crate::operator::json::{items, members, merge, text};
-use crate::operator::rollout::ROLLOUT_ANNOTATION;
-use crate::operator::view::metadata;
+use crate::json::{items, members, merge, text};
+use crate::rollout::ROLLOUT_ANNOTATION;
+use crate::view::metadata;
 use alloc::vec::Vec;
 use core::hash::BuildHasher;
 use foldhash::quality::FixedState;
+use informer_core::object::Meta;
 use serde_json::{Value, json};
 
 /// True for a tracking key, and for the library's own annotations, which are treated alike.

@@ -4,8 +4,8 @@
 //! remaining selector would match everything. So such a child is refused. A null in place of a whole map or list names
 //! no label, and is how a struct writes a field that it does not use.
 
-use crate::operator::json::{items, members, pointer_segment};
-use crate::operator::view::type_of;
+use crate::json::{items, members, pointer_segment};
+use crate::view::type_of;
 use alloc::format;
 use alloc::string::String;
 use serde_json::Value;

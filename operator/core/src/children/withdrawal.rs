@@ -13,9 +13,9 @@
 
 use super::refusal::Refusal;
 use super::step::{guarded, guarded_operations};
-use crate::operator::fieldset::{FieldOwners, FieldSet, field_element, field_name, subtract};
-use crate::operator::json::{is_empty, is_leaf, items, managed_fields, members, pointer_segment, text};
-use crate::operator::view::{FieldsEntry, metadata};
+use crate::fieldset::{FieldOwners, FieldSet, field_element, field_name, subtract};
+use crate::json::{is_empty, is_leaf, items, managed_fields, members, pointer_segment, text};
+use crate::view::{FieldsEntry, metadata};
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;

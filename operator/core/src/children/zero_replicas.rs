@@ -6,8 +6,8 @@
 use super::desired::{Desired, REPLICAS};
 use super::marker::{Marker, STATED_ZERO_ANNOTATION};
 use super::release::Released;
-use crate::operator::fieldset::FieldSet;
-use crate::operator::view::{WorkloadView, metadata};
+use crate::fieldset::FieldSet;
+use crate::view::{WorkloadView, metadata};
 use serde_json::Value;
 
 impl Desired {

@@ -3,11 +3,11 @@
 //! The key waits for the longest of the rate limiter's delay, the `Retry-After` of the reconcile's last response, and
 //! the delay in a [`Verdict::RetryAfter`]. The controller applies the last itself.
 
-use super::dispatch::Run;
-use super::outcome::Verdict;
-use crate::object::Key;
-use crate::queue::Limiter;
-use crate::time::Duration;
+use informer_core::controller::Run;
+use informer_core::controller::Verdict;
+use informer_core::object::Key;
+use informer_core::queue::Limiter;
+use informer_core::time::Duration;
 
 /// What decides the delay besides the controller's rate limiter.
 #[derive(Clone, Copy, Debug, Default)]
@@ -26,6 +26,7 @@ impl Backoff {
             Verdict::Done | Verdict::RequeueAfter(_) | Verdict::GiveUp(_) => return,
             Verdict::RetryAfter(..) => !self.keeps_requested_delay,
             Verdict::Retry(_) | Verdict::Panicked(_) | Verdict::Unanswered | Verdict::CutShort(_) => true,
+            _ => true,
         };
         if asks_limiter {
             let earlier_failures = run.attempt() - 1;

@@ -5,12 +5,13 @@
 //!
 //! The limits are fixed. Replacing a slow reconcile would send a system more requests the slower it gets.
 
-use super::dispatch::{Controller, Run};
-use super::outcome::Verdict;
-use crate::object::Key;
-use crate::queue::Priority;
-use crate::time::{Duration, Time};
 use alloc::vec::Vec;
+use informer_core::__private::controller::{demote, is_success, priority_of};
+use informer_core::controller::Verdict;
+use informer_core::controller::{Controller, Run};
+use informer_core::object::Key;
+use informer_core::queue::Priority;
+use informer_core::time::{Duration, Time};
 
 /// The backlog's share of [`Concurrency::WORKERS`].
 const BACKLOG_WORKERS: usize = 12;
@@ -52,7 +53,7 @@ impl Concurrency {
     /// Records the start of `run`.
     pub fn run_started(&mut self, run: &Run) {
         let key = run.key().clone();
-        self.runs.push(Running { key, started: run.started(), priority: run.priority, keeps_priority: false });
+        self.runs.push(Running { key, started: run.started(), priority: priority_of(run), keeps_priority: false });
     }
 
     /// Exempts the current run of `key` from the move to the backlog in [`run_ended`](Self::run_ended), because its
@@ -70,10 +71,10 @@ impl Concurrency {
     pub fn run_ended(&mut self, now: Time, controller: &mut Controller, run: &Run, verdict: &Verdict) {
         let Some(position) = self.runs.iter().position(|running| running.key == *run.key()) else { return };
         let ended = self.runs.swap_remove(position);
-        let is_retried = !verdict.is_success() && !matches!(verdict, Verdict::GiveUp(_));
+        let is_retried = !is_success(verdict) && !matches!(verdict, Verdict::GiveUp(_));
         let is_slow = now.since(ended.started) > SLOW_FAILURE || matches!(verdict, Verdict::CutShort(_));
         if is_retried && is_slow && !ended.keeps_priority {
-            controller.demote(run);
+            demote(controller, run);
         }
     }
 }

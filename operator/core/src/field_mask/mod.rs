@@ -6,8 +6,8 @@ mod serializer;
 #[cfg(test)]
 mod tests;
 
-use crate::object::number::canonical;
 use core::fmt;
+use informer_core::__private::number::canonical;
 use serde::de::{DeserializeSeed, IgnoredAny, MapAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 use serde_json::{Map, Value};

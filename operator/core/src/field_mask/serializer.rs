@@ -1,8 +1,8 @@
 //! A serializer that skips the members outside a [`FieldMask`], without calling their `Serialize`.
 
 use super::FieldMask;
-use crate::object::number::PlainNumber;
 use alloc::string::String;
+use informer_core::__private::number::PlainNumber;
 use serde::ser::{Error as _, Impossible, SerializeMap, SerializeStruct};
 use serde::{Serialize, Serializer};
 use serde_json::{Error, Map, Result, Value};

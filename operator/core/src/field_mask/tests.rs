@@ -1,6 +1,6 @@
 use super::*;
-use crate::object::Metadata;
 use alloc::string::ToString;
+use informer_core::object::Metadata;
 use serde::Serialize;
 use serde_json::json;
 use serde_json::value::RawValue;

@@ -1,6 +1,6 @@
 //! [`ListKeys`]: finds the items of a list in a field set, which identifies them by key and not by position.
 
-use crate::operator::json::{hash, members};
+use crate::json::{hash, members};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
 use alloc::vec::Vec;

@@ -1,7 +1,7 @@
 //! [`Timing`]: the three durations of an election.
 
-use crate::time::Duration;
 use core::fmt;
+use informer_core::time::Duration;
 
 const MIN_RETRY_PERIOD: Duration = Duration::from_millis(10);
 const MAX_LEASE_DURATION: Duration = Duration::from_secs(24 * 3_600);
@@ -87,6 +87,6 @@ impl fmt::Display for TimingError {
     }
 }
 
-crate::debug_is_display!(TimingError);
+informer_core::debug_is_display!(TimingError);
 
 impl core::error::Error for TimingError {}

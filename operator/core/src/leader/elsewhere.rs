@@ -4,9 +4,9 @@
 //! until each has stayed unchanged for its duration.
 
 use super::Record;
-use crate::object::{Key, Version};
-use crate::time::{Duration, Time};
 use alloc::collections::BTreeMap;
+use informer_core::object::{Key, Version};
+use informer_core::time::{Duration, Time};
 
 /// A Lease that has expired this long ago by our wall clock is not waited for. It would delay every start.
 const MAX_CLOCK_OFFSET: Duration = Duration::from_secs(3600);

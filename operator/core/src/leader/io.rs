@@ -1,9 +1,9 @@
 //! The inputs and outputs of an election.
 
-use crate::object::Version;
-use crate::time::{Deadline, Duration};
 use alloc::string::String;
 use core::fmt;
+use informer_core::object::Version;
+use informer_core::time::{Deadline, Duration};
 
 /// The fields of a Lease that an election reads. Timestamps are not among them, because they come from other clocks.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -11,7 +11,7 @@
 //! long as the ratio of their clock rates is less than that of the two durations.
 //!
 //! ```
-//! use informer_core::leader::{Election, Input, Output, Request, Response, Timing};
+//! use informer_operator::leader::{Election, Input, Output, Request, Response, Timing};
 //! use informer_core::time::Time;
 //!
 //! let mut election = Election::new("replica-1", Timing::default(), 7);
@@ -36,11 +36,11 @@ mod tests;
 pub use config::{Timing, TimingError};
 pub use io::{End, Input, Output, Record, Request, Response};
 
-use crate::object::Version;
-use crate::rng::Rng;
-use crate::time::{Clock, Deadline, Duration, Time};
 use alloc::string::String;
 use core::mem;
+use informer_core::object::Version;
+use informer_core::rng::Rng;
+use informer_core::time::{Clock, Deadline, Duration, Time};
 
 /// The duration that client-go writes into a released Lease; the server rejects zero.
 const RELEASED_DURATION: Duration = Duration::from_secs(1);

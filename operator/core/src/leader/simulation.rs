@@ -3,6 +3,7 @@
 use super::*;
 use alloc::format;
 use alloc::vec::Vec;
+use proptest::test_runner::Config as ProptestConfig;
 use proptest::{prop_assert_eq, proptest};
 
 const TICK_MS: u64 = 100;
@@ -136,7 +137,7 @@ fn simulate(seed: u64, skew: u64) -> Result<(), (&'static str, u64)> {
 }
 
 proptest! {
-    #![proptest_config(crate::tests::cases(256))]
+    #![proptest_config(ProptestConfig::with_cases(crate::tests::case_count(256)))]
 
     /// 120 % against 80 % is the ratio of the default lease duration to the default renew deadline.
     #[test]

@@ -2,14 +2,14 @@
 
 use super::Severity::{Blocking, NotReady, Optional, Warning};
 use super::{KindUse, Need, Needs, Reason, Severity};
-use crate::object::{Key, Resource};
-use crate::operator::children::{NAMESPACES, Retention, is_built_in_group, is_workload};
-use crate::operator::pods;
-use crate::operator::volumes::{CLAIMS, STATEFUL_SETS, is_stateful_set};
+use crate::children::{NAMESPACES, Retention, is_built_in_group, is_workload};
+use crate::pods;
+use crate::volumes::{CLAIMS, STATEFUL_SETS, is_stateful_set};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
+use informer_core::object::{Key, Resource};
 
 const LEASES: Resource = Resource::namespaced("coordination.k8s.io", "v1", "leases", "Lease");
 const EVENTS: Resource = Resource::namespaced("events.k8s.io", "v1", "events", "Event");

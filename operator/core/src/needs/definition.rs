@@ -4,13 +4,13 @@
 //! field, another type, or a missing enum value. A later release may have removed those on purpose, so a schema names its release.
 
 use super::KindUse;
-use crate::object::number::canonical;
-use crate::operator::json::{items, members, text};
-use crate::operator::pruning::Place;
-use crate::operator::{openapi, releases};
+use crate::json::{items, members, text};
+use crate::pruning::Place;
+use crate::{openapi, releases};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use informer_core::__private::number::canonical;
 use serde_json::Value;
 
 /// Precedes the operator's name and version in a schema's description. The server does not publish a CRD's annotations.

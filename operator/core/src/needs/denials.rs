@@ -5,10 +5,10 @@
 //!   [`Needs::suspects`] selects the permissions to review again.
 
 use super::{Access, Needs, Permission, Reason, Severity};
-use crate::object::Resource;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
 use alloc::vec::Vec;
+use informer_core::object::Resource;
 
 /// Bounds the reviews that look for a namespace in which a refused verb works.
 const MAX_OTHER_NAMESPACES: usize = 16;

@@ -24,11 +24,11 @@ pub use permission::{Access, Permission, RulesReview};
 pub use report::{CheckReport, Findings};
 pub use roles::{PolicyRule, roles};
 
-use crate::object::Resource;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use informer_core::object::Resource;
 use serde_json::Value;
 
 /// What happens to a replica that lacks something.

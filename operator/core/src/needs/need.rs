@@ -1,13 +1,13 @@
 //! [`Need`]: verbs that an operator states for its direct calls, or waives.
 
 use super::{Access, Permission};
-use crate::decode::update::subresource_to_read;
-use crate::object::{Object, Resource};
-use crate::selector::is_subdomain;
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec;
 use alloc::vec::Vec;
+use informer_core::__private::update::subresource_to_read;
+use informer_core::object::{Object, Resource};
+use informer_core::selector::is_subdomain;
 
 /// The verbs of the API, followed by those that only authorization knows.
 pub(super) const VERBS: [&str; 15] = [

@@ -1,6 +1,6 @@
 //! [`Permission`]: one verb on one resource in one place, and the server's reviews of it.
 
-use crate::operator::json::{items, text};
+use crate::json::{items, text};
 use alloc::string::String;
 use core::fmt;
 use serde_json::{Value, json};

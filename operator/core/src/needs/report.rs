@@ -2,12 +2,12 @@
 
 use super::roles::PolicyRule;
 use super::{Access, Differences, ExpectedVersion, Permission, Reason, Severity, abridged};
-use crate::escape::Escaped;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt;
+use informer_core::Escaped;
 
 /// How many namespaces, and how many differences of a CRD, a message names.
 const NAMED_NAMESPACES: usize = 10;
@@ -19,7 +19,7 @@ const NAMED_DIFFERENCES: usize = 50;
 /// `Debug` prints the same text.
 ///
 /// ```
-/// # mod informer_tokio { pub use informer_core::operator::CheckReport; }
+/// # mod informer_tokio { pub use informer_operator::CheckReport; }
 /// use informer_tokio::CheckReport;
 /// use std::process::ExitCode;
 ///
@@ -67,7 +67,7 @@ impl fmt::Display for CheckReport {
     }
 }
 
-crate::debug_is_display!(CheckReport);
+informer_core::debug_is_display!(CheckReport);
 
 /// The contents of a [`CheckReport`]. The messages are not escaped.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

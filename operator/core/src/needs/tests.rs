@@ -1,7 +1,7 @@
 use super::*;
-use crate::object::Key;
 use alloc::string::ToString;
 use alloc::vec;
+use informer_core::object::Key;
 use serde_json::json;
 
 const SITES: Resource = Resource::namespaced("example.com", "v1", "sites", "Site");
@@ -130,7 +130,7 @@ fn events_of_cluster_scoped_parents_and_abandoned_cleanups_have_their_namespaces
 
 #[test]
 fn waiver_of_a_safety_check_is_refused() {
-    use crate::operator::volumes::{CLAIMS, STATEFUL_SETS};
+    use crate::volumes::{CLAIMS, STATEFUL_SETS};
     let secrets = Resource::namespaced("", "v1", "secrets", "Secret");
     let validate = |children: &[&Resource], waived: Resource| {
         let children = children.iter().map(|resource| kind((*resource).clone(), &["a"])).collect();

@@ -1,8 +1,8 @@
 //! Finds the paths of the fields in which two states of an object differ.
 
-use crate::operator::children::{NOTE_PREFIX, OWN_ANNOTATIONS};
-use crate::operator::json::{members, remove, text};
-use crate::operator::view::type_of;
+use crate::children::{NOTE_PREFIX, OWN_ANNOTATIONS};
+use crate::json::{members, remove, text};
+use crate::view::type_of;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::String;

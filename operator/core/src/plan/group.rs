@@ -6,11 +6,11 @@
 
 use super::values::{Transition, Values};
 use super::{Change, ObjectName, ParentChanges, Plan};
-use crate::object::Key;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::cmp::Reverse;
+use informer_core::object::Key;
 
 const NAME: &str = "<name>";
 const NAMESPACE: &str = "<namespace>";

@@ -1,10 +1,10 @@
 //! Writes a [`Plan`] as JSON.
 
 use super::{Action, Change, ObjectName, ParentChanges, Plan};
-use crate::escape::Escaped;
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
+use informer_core::Escaped;
 use serde_json::{Value, json};
 
 /// The version of the JSON format. Raise it when a member is removed or changes its meaning.

@@ -3,12 +3,13 @@
 //! Validation, webhooks and policies can quote any value of the stored or the new object, in any form. So nothing is removed
 //! from a message. A new one is built from the parts that are known to have only names.
 
-use crate::operator::json::{items, text};
-use crate::wire::status::{REJECTED_WITH_500, UNKNOWN_VERSION};
-use crate::wire::{Status, standard_reason};
+use crate::json::{items, text};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use informer_core::__private::errors::{REJECTED_WITH_500, UNKNOWN_VERSION};
+use informer_core::__private::wire::standard_reason;
+use informer_core::wire::Status;
 use serde_json::Value;
 
 const OMITTED: &str = "(a plan omits text that may contain values)";
@@ -225,8 +226,8 @@ fn beginning<'a>(message: &'a str, templates: &[&str]) -> Option<&'a str> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::wire::status::may_be_applied;
     use alloc::string::ToString;
+    use informer_core::__private::errors::may_be_applied;
     use serde_json::json;
 
     fn restricted(code: u16, reason: &str, message: &str, causes: Value) -> String {

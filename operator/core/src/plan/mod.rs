@@ -28,7 +28,7 @@ use values::Values;
 /// What an operator would create, change, recreate and delete if it ran now. `Manager::plan` returns it.
 ///
 /// ```
-/// # mod informer_tokio { pub use informer_core::controller::Plan; }
+/// # mod informer_tokio { pub use informer_operator::Plan; }
 /// use informer_tokio::Plan;
 ///
 /// fn is_safe_to_deploy(plan: &Plan) -> bool {

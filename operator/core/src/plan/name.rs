@@ -1,9 +1,9 @@
 //! [`ObjectName`]: identifies an object in a plan.
 
-use crate::escape::Escaped;
-use crate::object::Key;
 use alloc::string::{String, ToString};
 use core::fmt;
+use informer_core::Escaped;
+use informer_core::object::Key;
 
 /// Identifies an object in a plan.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -18,7 +18,7 @@ pub struct ObjectName {
 
 impl ObjectName {
     /// The name of the object of `resource` that has this key.
-    pub fn new(resource: &crate::object::Resource, key: Key) -> Self {
+    pub fn new(resource: &informer_core::object::Resource, key: Key) -> Self {
         let kind = if resource.kind.is_empty() { &resource.plural } else { &resource.kind };
         ObjectName { kind: kind.to_string(), group: resource.group.to_string(), key }
     }

@@ -4,13 +4,13 @@ use super::diff::{content_fields, status_fields};
 use super::restart::{Restart, deletion_stops_pods};
 use super::values::Values;
 use super::{Action, Change, ObjectName, ParentChanges, Plan};
-use crate::object::Resource;
-use crate::operator::children::Dependents;
-use crate::operator::view::metadata;
-use crate::redact::{MessageOrigin, redact};
+use crate::children::Dependents;
+use crate::view::metadata;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::String;
+use informer_core::__private::errors::{MessageOrigin, redact};
+use informer_core::object::Resource;
 use serde_json::Value;
 
 /// What one write would do. `before` is the stored object, and `after` is the response to the dry run.

@@ -3,13 +3,13 @@
 use super::group::Group;
 use super::values::Transition;
 use super::{Action, Change, ObjectName, Plan};
-use crate::escape::Escaped;
-use crate::operator::needs::abridged;
+use crate::needs::abridged;
 use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::fmt;
+use informer_core::Escaped;
 
 /// How many fields of one object the text lists. The JSON has all of them.
 const MAX_FIELDS: usize = 8;
@@ -51,7 +51,7 @@ impl fmt::Display for Plan {
     }
 }
 
-crate::debug_is_display!(Plan);
+informer_core::debug_is_display!(Plan);
 
 /// Writes the line that names up to [`MAX_PARENTS`] parents and the number of further ones.
 fn write_heading(f: &mut fmt::Formatter<'_>, group: &Group<'_>) -> fmt::Result {

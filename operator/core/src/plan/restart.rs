@@ -1,8 +1,8 @@
 //! [`Restart`]: decides whether a change replaces a workload's Pods, and whether a deletion stops them.
 
 use super::ObjectName;
-use crate::operator::children::Dependents;
-use crate::operator::view::{ContainerView, PodView, WorkloadView, metadata};
+use crate::children::Dependents;
+use crate::view::{ContainerView, PodView, WorkloadView, metadata};
 use serde_json::Value;
 
 /// When the Pods are replaced.

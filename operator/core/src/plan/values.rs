@@ -1,8 +1,8 @@
 //! [`Values`]: container images and replica counts, the only values that a plan shows.
 
 use super::ObjectName;
-use crate::operator::json::items;
-use crate::operator::view::{ContainerView, WorkloadView, type_of};
+use crate::json::items;
+use crate::view::{ContainerView, WorkloadView, type_of};
 use alloc::collections::BTreeMap;
 use alloc::string::String;
 use serde_json::Value;

@@ -4,9 +4,9 @@
 //! version with a prefix. That makes it a valid label value, and lets a later request of the plan use it as a precondition.
 
 use super::diff::content_fields;
-use crate::object::PLACEHOLDER_PREFIX;
-use crate::operator::json::text;
+use crate::json::text;
 use alloc::format;
+use informer_core::__private::informer::PLACEHOLDER_PREFIX;
 use serde_json::Value;
 
 /// Stands in for the stored version of a new object. Every cache has reached it, so a wait for it ends at once.

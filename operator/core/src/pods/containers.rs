@@ -4,7 +4,7 @@
 
 use super::cause::{BRIEF, Cause, Evidence, SLOW, STALLED};
 use super::events::EventQuery;
-use crate::operator::view::{ContainerStatusView, ContainerView, PodView};
+use crate::view::{ContainerStatusView, ContainerView, PodView};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;

@@ -3,9 +3,9 @@
 //! The API server has no watch cache of Events, so each list reads all Events of the namespace from etcd. Many Pods fail
 //! at once when their cluster is already in trouble.
 
-use crate::time::{Duration, Time};
 use alloc::sync::{Arc, Weak};
 use alloc::vec::Vec;
+use informer_core::time::{Duration, Time};
 
 const INTERVAL: Duration = Duration::from_secs(10);
 

@@ -1,7 +1,7 @@
 //! [`EventQuery`]: the causes that only Events show.
 
-use crate::operator::json::text;
-use crate::operator::view::{MetadataView, Timestamp};
+use crate::json::text;
+use crate::view::{MetadataView, Timestamp};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;

@@ -18,16 +18,16 @@ use super::event_turns::EventTicket;
 use super::pace::{Permit, SharedPace};
 use super::symptoms::causes;
 use super::workload::Workload;
-use crate::operator::field_mask::FieldMask;
-use crate::operator::readiness::Clocks;
-use crate::operator::rollout::StuckPod;
-use crate::operator::view::MetadataView;
-use crate::time::{Duration, Time};
+use crate::field_mask::FieldMask;
+use crate::readiness::Clocks;
+use crate::rollout::StuckPod;
+use crate::view::MetadataView;
 use alloc::boxed::Box;
 use alloc::string::String;
 use core::hash::BuildHasher;
 use core::mem;
 use foldhash::quality::FixedState;
+use informer_core::time::{Duration, Time};
 use serde_json::Value;
 
 /// Most workloads are ready by then, and cost no request.

@@ -1,7 +1,7 @@
 //! [`Pace`]: limits the requests of all diagnoses to five a second, and serves them in order.
 
 use super::event_turns::EventTicket;
-use crate::time::{Duration, Time};
+use informer_core::time::{Duration, Time};
 
 const PER_SECOND: usize = 5;
 const SECOND: Duration = Duration::from_secs(1);

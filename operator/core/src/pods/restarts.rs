@@ -1,6 +1,6 @@
 //! When a container that should keep running has last ended.
 
-use crate::operator::view::{ContainerStatusView, PodView};
+use crate::view::{ContainerStatusView, PodView};
 use serde_json::Value;
 
 /// The Unix time of the last crash among `pods`. Those of Jobs, and those that are evicted or deleted, are meant to end.
@@ -18,12 +18,12 @@ pub(crate) fn last_restart(pods: &[Value]) -> Option<u64> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::operator::json::merge;
+    use crate::json::merge;
     use serde_json::json;
 
     #[test]
     fn last_restart_ignores_containers_that_are_meant_to_end() {
-        let ended = |time| json!({"terminated": {"finishedAt": crate::wire::rfc3339(time)}});
+        let ended = |time| json!({"terminated": {"finishedAt": informer_core::__private::wire::rfc3339(time)}});
         for (patch, expected) in [
             (json!({}), Some(5)),
             (json!({"status": {"containerStatuses": [{"state": ended(7)}]}}), Some(7)),

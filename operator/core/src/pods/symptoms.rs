@@ -5,8 +5,8 @@ use super::containers::container_causes;
 use super::events::{EventQuery, without_pod_name};
 use super::workload::Workload;
 
-use crate::operator::rollout::blocking_pods;
-use crate::operator::view::{PodView, condition};
+use crate::rollout::blocking_pods;
+use crate::view::{PodView, condition};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;

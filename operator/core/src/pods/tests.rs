@@ -1,14 +1,14 @@
 mod event_lists;
 
 use super::*;
-use crate::operator::json::merge;
-use crate::operator::readiness::Clocks;
-use crate::time::{Duration, Time};
-use crate::wire::rfc3339;
+use crate::json::merge;
+use crate::readiness::Clocks;
 use alloc::collections::BTreeSet;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::cell::RefCell;
+use informer_core::__private::wire::rfc3339;
+use informer_core::time::{Duration, Time};
 use serde_json::{Value, json};
 
 fn with(mut object: Value, patch: &Value) -> Value {
@@ -224,7 +224,7 @@ fn seconds_to_name(parents: usize, failure: u64) -> u64 {
     while let Some((due, parent)) = timers.pop_first().filter(|(due, _)| *due < at(1200)) {
         let now = if (at(840)..at(900)).contains(&due) { at(900) } else { due };
         let inquiry = &mut inquiries[parent];
-        inquiry.unready(now, crate::operator::view::metadata(&set));
+        inquiry.unready(now, crate::view::metadata(&set));
         let delay = inquiry.delay(now, &(now, &pace));
         if delay.is_none() {
             let earlier = inquiry.message.clone();

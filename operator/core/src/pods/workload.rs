@@ -1,11 +1,11 @@
 //! [`Workload`]: which Pods belong to a child.
 
-use crate::object::Resource;
-use crate::operator::children::{is_built_in_group, is_workload, pod_selector};
-use crate::operator::view::{PodView, WorkloadView};
+use crate::children::{is_built_in_group, is_workload, pod_selector};
+use crate::view::{PodView, WorkloadView};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use informer_core::object::Resource;
 use serde_json::Value;
 
 /// The resource of Pods.

@@ -3,10 +3,10 @@
 use super::Readiness;
 use super::status::{explanation, not_observed, true_condition};
 use super::status::{surplus, unavailable, updating};
-use crate::operator::json::{items, text};
-use crate::operator::view::{ClaimView, WorkloadView, condition};
-use crate::wire::quantity::quantity;
+use crate::json::{items, text};
+use crate::view::{ClaimView, WorkloadView, condition};
 use alloc::format;
+use informer_core::__private::parse::quantity;
 use serde_json::Value;
 
 /// `readyReplicas` and `Available` count old Pods, and `NewReplicaSetAvailable` can be left from an earlier rollout.

@@ -3,8 +3,8 @@
 use super::evidence::{Finding, LastWrite};
 use super::status::{explanation, is_current, is_outdated, not_observed, unavailable, updating};
 use super::{Readiness, known_kinds};
-use crate::operator::json::{items, members, text};
-use crate::operator::view::{ConditionView, Conditions, WorkloadView};
+use crate::json::{items, members, text};
+use crate::view::{ConditionView, Conditions, WorkloadView};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;

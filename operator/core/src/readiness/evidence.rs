@@ -4,8 +4,8 @@
 
 use super::Readiness;
 use super::status::{is_current, not_observed, whole_status};
-use crate::operator::json::field;
-use crate::operator::view::{ConditionView, FieldsEntry, Timestamp, conditions, metadata};
+use crate::json::field;
+use crate::view::{ConditionView, FieldsEntry, Timestamp, conditions, metadata};
 use serde_json::Value;
 
 /// What an object alone shows. Each case has the best guess, which `ReadinessMemory::conclude` may replace.

@@ -1,11 +1,11 @@
 //! The changes of a child that `Controller::ignores_status` drops, and the kinds that allow it.
 
 use super::{Judge, ReadinessRule};
-use crate::object::Resource;
-use crate::operator::json::{remove, to_json};
-use crate::operator::view::FieldsEntry;
+use crate::json::{remove, to_json};
+use crate::view::FieldsEntry;
 use alloc::format;
 use alloc::string::String;
+use informer_core::object::Resource;
 use serde_json::Value;
 
 /// Checks that the readiness of a child of `resource` does not depend on its status. `rule` is the user's.
@@ -47,8 +47,8 @@ fn take_status(object: &mut Value) -> Value {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::operator::Readiness;
-    use crate::operator::json::merge;
+    use crate::Readiness;
+    use crate::json::merge;
     use alloc::sync::Arc;
     use serde_json::json;
 

@@ -3,11 +3,11 @@
 use super::evidence::{Finding, LastWrite, Writes};
 use super::status::{is_outdated, not_observed, whole_status};
 use super::{Readiness, ReadinessRule, built_in, custom, known_kinds, pod};
-use crate::object::{Key, Resource};
-use crate::operator::children::{distant_parent, is_built_in_group, parent_name};
-use crate::operator::field_mask::FieldMask;
-use crate::operator::json::members;
-use crate::operator::view::{WorkloadView, metadata, type_of};
+use crate::children::{distant_parent, is_built_in_group, parent_name};
+use crate::field_mask::FieldMask;
+use crate::json::members;
+use crate::view::{WorkloadView, metadata, type_of};
+use informer_core::object::{Key, Resource};
 use serde_json::Value;
 
 const ALL: FieldMask = FieldMask::ALL;
@@ -191,7 +191,7 @@ impl Readiness {
     /// names no generation at once, and a custom resource without a status is ready only if its kind is well known.
     ///
     /// ```
-    /// # mod informer_tokio { pub use informer_core::controller::Readiness; }
+    /// # mod informer_tokio { pub use informer_operator::Readiness; }
     /// use informer_tokio::Readiness;
     ///
     /// let deployment = serde_json::json!({

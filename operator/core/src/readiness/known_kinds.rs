@@ -2,8 +2,8 @@
 
 use super::Readiness;
 use super::status::{explanation, not_observed, surplus, unavailable, updating, whole_status};
-use crate::operator::json::{members, text};
-use crate::operator::view::{WorkloadView, condition, metadata};
+use crate::json::{members, text};
+use crate::view::{WorkloadView, condition, metadata};
 use alloc::format;
 use serde_json::Value;
 

@@ -2,10 +2,10 @@
 
 use super::evidence::Finding;
 use super::{Readiness, StatusSchema};
-use crate::object::Key;
-use crate::queue::Limiter;
-use crate::time::{Duration, Time};
 use alloc::collections::BTreeMap;
+use informer_core::object::Key;
+use informer_core::queue::Limiter;
+use informer_core::time::{Duration, Time};
 
 /// How long a child's controller gets to withdraw a verdict that names no generation. A rollout spends it on each parent
 /// whose release changes such a child.

@@ -26,11 +26,11 @@ pub use judge::{Judge, READINESS_FIELDS};
 pub use memory::{Clocks, ReadinessMemory};
 pub use schema::StatusSchema;
 
-use crate::object::{Condition, Key, Resource};
 use alloc::format;
 use alloc::string::String;
 use alloc::sync::Arc;
 use core::fmt;
+use informer_core::object::{Condition, Key, Resource};
 use serde_json::Value;
 
 /// A condition's message may have 32 KiB, but that is too long to read in `kubectl describe`.
@@ -54,7 +54,7 @@ const NOT_OBSERVED_MESSAGE: &str = "its controller has not seen the latest spec"
 /// final, because the next spec may repair the child. `Display` is the message.
 ///
 /// ```
-/// # mod informer_tokio { pub use informer_core::controller::Readiness; }
+/// # mod informer_tokio { pub use informer_operator::Readiness; }
 /// use informer_tokio::Readiness;
 /// use serde_json::{Value, json};
 ///

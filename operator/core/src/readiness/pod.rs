@@ -6,7 +6,7 @@ use super::Readiness;
 use super::evidence::{Finding, LastWrite};
 use super::image::{Comparison, compare};
 use super::status::{explanation, is_current, is_outdated, not_observed, whole_status};
-use crate::operator::view::{ConditionView, ContainerStatusView, ContainerView, PodView, condition};
+use crate::view::{ConditionView, ContainerStatusView, ContainerView, PodView, condition};
 use alloc::format;
 use serde_json::Value;
 

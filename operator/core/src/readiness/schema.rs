@@ -1,9 +1,9 @@
 //! [`StatusSchema`]: what the schema of a custom kind allows its status to say.
 
 use super::custom::is_signal;
-use crate::object::Resource;
-use crate::operator::json::members;
-use crate::operator::openapi;
+use crate::json::members;
+use crate::openapi;
+use informer_core::object::Resource;
 use serde_json::Value;
 
 /// What the status of a kind can say about readiness.

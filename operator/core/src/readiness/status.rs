@@ -1,7 +1,7 @@
 //! Reads the parts of a status that many kinds share: generations, conditions and counts of Pods.
 
 use super::{NOT_OBSERVED, NOT_OBSERVED_MESSAGE, Readiness};
-use crate::operator::view::{ConditionView, condition, metadata};
+use crate::view::{ConditionView, condition, metadata};
 use alloc::format;
 use alloc::string::String;
 use serde_json::Value;

@@ -4,12 +4,12 @@ use super::caches::Cached;
 use super::failure::Failure;
 use super::machine::Machine;
 use super::task::Task;
-use crate::controller::Verdict;
 use crate::controller::ending::{AfterCleanup, Conclusion};
-use crate::object::{DynamicObject, Obj};
-use crate::operator::view::metadata;
-use crate::time::Duration;
+use crate::view::metadata;
 use alloc::string::String;
+use informer_core::controller::Verdict;
+use informer_core::object::{DynamicObject, Obj};
+use informer_core::time::Duration;
 
 /// What follows if the cleanup of `parent` ends now, with `conclusion`.
 pub(super) fn after_cleanup(

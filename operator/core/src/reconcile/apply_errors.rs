@@ -8,7 +8,7 @@ use super::caches::ChildRef;
 use super::child_call::cannot_apply;
 use super::failure::Failure;
 use super::machine::Machine;
-use crate::operator::children::{ApplyFailure, PERMISSION, Refusal};
+use crate::children::{ApplyFailure, PERMISSION, Refusal};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;

@@ -22,18 +22,18 @@ use super::report::WriteReport;
 use super::rollout::creation_note;
 use super::task::Task;
 use super::unsaved::{SaveEarlierReport, Saved};
-use crate::controller::End;
-use crate::object::{DynamicObject, Meta, Obj, Object};
-use crate::operator::Readiness;
-use crate::operator::children::Parent;
-use crate::operator::rollout::{CANARY, CREATION_NOTE, ROLLOUT_ANNOTATION, ROLLOUT_FIELDS};
-use crate::operator::status::StatusReport;
-use crate::operator::view::metadata;
+use crate::End;
+use crate::Readiness;
+use crate::children::Parent;
+use crate::rollout::{CANARY, CREATION_NOTE, ROLLOUT_ANNOTATION, ROLLOUT_FIELDS};
+use crate::status::StatusReport;
+use crate::view::metadata;
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::task::{Poll, ready};
+use informer_core::object::{DynamicObject, Meta, Obj, Object};
 use serde_json::Value;
 
 /// The start of a reconcile that the library concludes. Its result is `None` if there is no function to call.

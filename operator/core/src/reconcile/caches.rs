@@ -3,14 +3,12 @@
 use super::failure::Failure;
 use super::io::decode_masked;
 use super::rules::Rules;
-use crate::object::{DecodeError, DynamicObject, Key, KeyRef, Meta, Obj, Object, Resource, UidRef, VersionRef};
-use crate::operator::Readiness;
-use crate::operator::children::{ImmutableField, Parent};
-use crate::operator::field_mask::FieldMask;
-use crate::operator::pods::SharedPace;
-use crate::operator::rollout::{ParentCache, RolloutRules, RolloutState, Slots};
-use crate::operator::volumes::Claim;
-use crate::time::Time;
+use crate::Readiness;
+use crate::children::{ImmutableField, Parent};
+use crate::field_mask::FieldMask;
+use crate::pods::SharedPace;
+use crate::rollout::{ParentCache, RolloutRules, RolloutState, Slots};
+use crate::volumes::Claim;
 use alloc::borrow::Cow;
 use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
@@ -18,6 +16,8 @@ use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::any::Any;
+use informer_core::object::{DecodeError, DynamicObject, Key, KeyRef, Meta, Obj, Object, Resource, UidRef, VersionRef};
+use informer_core::time::Time;
 use serde::Serialize;
 use serde_json::Value;
 
@@ -296,7 +296,7 @@ fn cached_to_json(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::object::Metadata;
+    use informer_core::object::Metadata;
     use serde::Deserialize;
 
     #[test]
@@ -306,7 +306,7 @@ mod tests {
             metadata: Metadata,
             ratios: Vec<f32>,
         }
-        crate::impl_object!(Gauge, Resource::namespaced("example.com", "v1", "gauges", "Gauge"));
+        informer_core::impl_object!(Gauge, Resource::namespaced("example.com", "v1", "gauges", "Gauge"));
 
         let json = br#"{"metadata": {"name": "a", "uid": "u", "resourceVersion": "1"}, "ratios": [0.1]}"#;
         let gauge = Obj::of(Gauge::decode(json, &Gauge::resource()).unwrap()).unwrap();

@@ -3,13 +3,13 @@
 use super::caches::{ChildCache, ChildRef};
 use super::failure::Failure;
 use super::machine::Machine;
-use crate::object::Resource;
-use crate::operator::children::{Child, Desired, Stability};
-use crate::operator::view::metadata;
-use crate::selector::{FieldSelector, LabelSelector};
-use crate::time::Duration;
+use crate::children::{Child, Desired, Stability};
+use crate::view::metadata;
 use alloc::format;
 use alloc::string::{String, ToString};
+use informer_core::object::Resource;
+use informer_core::selector::{FieldSelector, LabelSelector};
+use informer_core::time::Duration;
 
 /// How often to check whether a name has become free, if no event would show it.
 pub(super) const NAME_POLL_INTERVAL: Duration = Duration::from_secs(10);

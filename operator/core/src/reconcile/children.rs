@@ -10,15 +10,15 @@
 //! leftover.
 
 use super::caches::{Caches, ChildContent, ChildRef, ChildState};
-use crate::object::{Key, Resource};
-use crate::operator::Readiness;
-use crate::operator::children::{Desired, mentioned_secrets};
+use crate::Readiness;
+use crate::children::{Desired, mentioned_secrets};
 use alloc::collections::btree_map::Entry;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
+use informer_core::object::{Key, Resource};
 use serde_json::Value;
 
 #[derive(Default)]

@@ -17,9 +17,9 @@ use super::io::{Notice, Request};
 use super::machine::{Machine, Procedure, StepResult};
 use super::prune::Prune;
 use crate::controller::ending::{AfterCleanup, Conclusion};
-use crate::object::{DynamicObject, Obj};
 use alloc::boxed::Box;
 use core::task::{Poll, ready};
+use informer_core::object::{DynamicObject, Obj};
 
 /// The library's own part of a cleanup.
 pub(super) struct EndCleanup {

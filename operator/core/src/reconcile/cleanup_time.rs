@@ -3,7 +3,7 @@
 //! Slow reconciles of other parents keep a parent in the queue. If that used up the deadline, healthy cleanups would be
 //! abandoned for lack of attempts. So each wait for a worker extends the deadline.
 
-use crate::time::{Duration, Time};
+use informer_core::time::{Duration, Time};
 
 /// The attempts of this process to clean up after one parent.
 #[derive(Default)]

@@ -22,12 +22,12 @@ use super::publish::Publish;
 use super::recreate::RecreateChildren;
 use super::rollout::AskRollout;
 use super::task::Task;
-use crate::controller::Verdict;
+use crate::Readiness;
 use crate::controller::ending::Conclusion;
-use crate::operator::Readiness;
-use crate::operator::rollout::RolloutEnding;
+use crate::rollout::RolloutEnding;
 use alloc::format;
 use core::task::{Poll, ready};
+use informer_core::controller::Verdict;
 
 /// The end of a reconcile that the library has begun. Its result is what the queue does with the key.
 pub struct Conclude<'a> {

@@ -3,12 +3,12 @@
 use super::calls::{FailedCall, Wait};
 use super::failure::{ErrorClass, Failure};
 use super::machine::Machine;
-use crate::controller::Verdict;
+use crate::Readiness;
 use crate::controller::ending::{Conclusion, ReconcileFacts};
-use crate::controller::outcome::message_mut;
-use crate::operator::Readiness;
 use alloc::format;
 use alloc::string::{String, ToString};
+use informer_core::__private::controller::message_mut;
+use informer_core::controller::Verdict;
 
 /// Decides how the reconcile ends. `verdict` is that of the user's function.
 pub(super) fn conclusion_of(machine: &Machine<'_>, verdict: Verdict) -> Conclusion {

@@ -7,13 +7,13 @@ use super::caches::Cached;
 use super::machine::Machine;
 use super::passwords::find_new_secret;
 use super::volumes::{RECHECK_INTERVAL, Volumes, watches_claims};
-use crate::object::Condition;
-use crate::operator::Readiness;
-use crate::operator::view::{condition, conditions, metadata};
-use crate::operator::volumes::{ACCEPTED, NewSecret, RECORD_FIELDS, VolumeRecord};
+use crate::Readiness;
+use crate::view::{condition, conditions, metadata};
+use crate::volumes::{ACCEPTED, NewSecret, RECORD_FIELDS, VolumeRecord};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use informer_core::object::Condition;
 use serde_json::{Value, json};
 
 /// The findings, in the forms in which they are written. Each one also becomes an Event.
@@ -132,7 +132,10 @@ fn with_conditions(machine: &Machine<'_>, cached: &dyn Cached) -> Option<Value> 
 /// Writes `wanted` as the condition of this type. Without it, this removes the stored one, if there is one.
 fn write_or_remove(parent: &Value, type_: String, wanted: Option<Condition>) -> Option<Condition> {
     match wanted {
-        Some(wanted) => Some(Condition { type_, ..wanted }),
+        Some(mut wanted) => {
+            wanted.type_ = type_;
+            Some(wanted)
+        }
         None => condition(parent, &type_).exists().then(|| Condition::absent(&type_)),
     }
 }

@@ -10,19 +10,19 @@ use super::memory::ParentMemory;
 use super::ready::pod_problem_in;
 use super::stuck_pod::may_replace_stuck_pods;
 use super::volumes::Volumes;
+use crate::Readiness;
+use crate::children::pod_selector;
 use crate::controller::ending::Conclusion;
-use crate::operator::Readiness;
-use crate::operator::children::pod_selector;
-use crate::operator::pods::{EVENTS, Inquiry, PODS, Workload, has_pods};
-use crate::operator::readiness::{NOT_OBSERVED, POD_PROBLEM};
-use crate::operator::status::ProgressDelay;
-use crate::operator::view::{condition, metadata};
-use crate::time::Duration;
+use crate::pods::{EVENTS, Inquiry, PODS, Workload, has_pods};
+use crate::readiness::{NOT_OBSERVED, POD_PROBLEM};
+use crate::status::ProgressDelay;
+use crate::view::{condition, metadata};
 use alloc::collections::VecDeque;
 use alloc::format;
 use alloc::string::String;
 use alloc::sync::Arc;
 use core::task::{Poll, ready};
+use informer_core::time::Duration;
 
 /// Its result is the cause of the first workload that has one.
 pub(super) struct Diagnose {

@@ -1,12 +1,12 @@
 //! [`Failure`]: why a call or a request has failed.
 
-use crate::escape::Escaped;
-use crate::operator::children::Refusal;
-use crate::wire::Status;
+use crate::children::Refusal;
 use alloc::boxed::Box;
 use alloc::string::{String, ToString};
 use core::any::Any;
 use core::fmt;
+use informer_core::Escaped;
+use informer_core::wire::Status;
 
 /// Why a call or a request has failed.
 pub enum Failure {
@@ -97,4 +97,4 @@ impl fmt::Display for Failure {
     }
 }
 
-crate::debug_is_display!(Failure);
+informer_core::debug_is_display!(Failure);

@@ -12,10 +12,10 @@ use super::diagnose::{due_request, inquiry, is_known, read_list};
 use super::io::Notice;
 use super::machine::{Machine, Procedure, StepResult};
 use super::status::WriteStatus;
-use crate::operator::status::{ProgressDelay, StatusReport};
-use crate::time::Duration;
+use crate::status::{ProgressDelay, StatusReport};
 use alloc::vec::Vec;
 use core::task::{Poll, ready};
+use informer_core::time::Duration;
 
 /// The run that a [`Notice::FollowUpAfter`] has asked for. It sets the timers again that are not due.
 pub struct FollowUp<'a> {

@@ -1,7 +1,7 @@
 //! [`Home`]: the Namespace of a parent, which owns that parent's children elsewhere.
 
-use crate::operator::children::Parent;
-use crate::operator::view::metadata;
+use crate::children::Parent;
+use crate::view::metadata;
 use alloc::boxed::Box;
 use alloc::string::String;
 use serde_json::Value;

@@ -8,14 +8,14 @@ use super::caches::Cached;
 use super::failure::Failure;
 use super::machine::Machine;
 use super::tracked_reads::input_id;
-use crate::object::{Key, Meta, Obj, Object, Resource};
-use crate::operator::children::is_built_in_group;
-use crate::operator::ready_notes::ReadyNotes;
-use crate::operator::rollout::ChangedInput;
-use crate::operator::status::ProgressDelay;
+use crate::children::is_built_in_group;
+use crate::ready_notes::ReadyNotes;
+use crate::rollout::ChangedInput;
+use crate::status::ProgressDelay;
 use alloc::collections::BTreeMap;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
+use informer_core::object::{Key, Meta, Obj, Object, Resource};
 use serde_json::Value;
 
 /// The version of an input that does not exist.

@@ -15,13 +15,13 @@ use super::io::Request;
 use super::machine::Machine;
 use super::rules::Rules;
 use super::task::Task;
-use crate::escape::ShellWord;
-use crate::operator::installation::Installation;
-use crate::operator::view::metadata;
-use crate::time::Duration;
+use crate::installation::Installation;
+use crate::shell_word::ShellWord;
+use crate::view::metadata;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use informer_core::time::Duration;
 use serde_json::{Value, json};
 
 /// How long the other installation has for a deletion before the Event. It is more than a failover takes. A parent that

@@ -1,17 +1,17 @@
 //! The requests and notices that come out of the machine, and the responses that go in.
 
 use super::failure::Failure;
+use crate::children::{ApplyRequest, Deletion, PatchFormat, PlannedWrite};
 use crate::controller::echoes::StatusChange;
-use crate::object::{DecodeError, DynamicObject, Key, Obj, Object, Resource};
-use crate::operator::children::{ApplyRequest, Deletion, PatchFormat, PlannedWrite};
-use crate::operator::field_mask::FieldMask;
-use crate::operator::plan::ObjectName;
-use crate::operator::pods::PODS;
-use crate::operator::rollout::RolloutState;
-use crate::time::Duration;
+use crate::field_mask::FieldMask;
+use crate::plan::ObjectName;
+use crate::pods::PODS;
+use crate::rollout::RolloutState;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use informer_core::object::{DecodeError, DynamicObject, Key, Obj, Object, Resource};
+use informer_core::time::Duration;
 use serde_json::Value;
 
 /// Something for the driver to send. A `kind` is an index among the controller's kinds of children.

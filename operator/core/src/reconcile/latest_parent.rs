@@ -1,6 +1,6 @@
 //! [`LatestParent`]: the parent's rollout fields as one reconcile has changed them, which the cache may not show yet.
 
-use crate::object::Condition;
+use informer_core::object::Condition;
 use serde_json::Value;
 
 /// What the rollout's next decision reads in place of the cache.

@@ -23,18 +23,18 @@ use super::io::{ChildEffect, Notice, Request, Response, decode_masked, into_item
 use super::memory::ParentMemory;
 use super::rules::Rules;
 use super::state::Reconcile;
-use crate::escape::ShellWord;
-use crate::object::{Key, Version};
-use crate::operator::children::{ApplyRequest, ConfirmedParent, Parent};
-use crate::operator::field_mask::FieldMask;
-use crate::operator::readiness::Clocks;
-use crate::operator::view::metadata;
-use crate::redact::secrets::FetchedSecrets;
-use crate::time::Duration;
+use crate::children::{ApplyRequest, ConfirmedParent, Parent};
+use crate::field_mask::FieldMask;
+use crate::readiness::Clocks;
+use crate::shell_word::ShellWord;
+use crate::view::metadata;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::task::{Poll, ready};
+use informer_core::__private::errors::FetchedSecrets;
+use informer_core::object::{Key, Version};
+use informer_core::time::Duration;
 use serde_json::Value;
 
 /// How often a write is tried again after a conflict before the reconcile fails.

@@ -3,7 +3,7 @@
 use super::failure::Failure;
 use super::machine::{Machine, Procedure, StepResult};
 use super::rollout::{AskRollout, Clearance, join_rollout};
-use crate::operator::rollout::RolloutEvent;
+use crate::rollout::RolloutEvent;
 use core::task::{Poll, ready};
 
 /// One call of `may_roll_out`. Its result is true if the reconciler may go on.

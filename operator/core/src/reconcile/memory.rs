@@ -5,17 +5,17 @@ use super::cleanup_time::CleanupTime;
 use super::home::Home;
 use super::status_memory::StatusMemory;
 use super::warnings::Warnings;
-use crate::controller::Verdict;
-use crate::controller::outcome::describe_failure;
-use crate::object::{KeyRef, Uid};
-use crate::operator::children::{ChildMemory, Churn, CreatedChildren, Parent};
-use crate::operator::installation::RecordWrites;
-use crate::operator::pods::Inquiry;
-use crate::operator::status::{ProgressDelay, StatusFight};
-use crate::time::{Duration, Time};
+use crate::children::{ChildMemory, Churn, CreatedChildren, Parent};
+use crate::installation::RecordWrites;
+use crate::pods::Inquiry;
+use crate::status::{ProgressDelay, StatusFight};
 use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::vec::Vec;
+use informer_core::__private::controller::describe_failure;
+use informer_core::controller::Verdict;
+use informer_core::object::{KeyRef, Uid};
+use informer_core::time::{Duration, Time};
 
 /// How many deleted children are kept beyond the most that one reconcile has used. It bounds the memory of a standby,
 /// and of a parent whose reconciler does not prune.
@@ -305,8 +305,8 @@ impl ChildRecord {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::object::{DynamicObject, Key, Obj, Object, Resource};
     use alloc::format;
+    use informer_core::object::{DynamicObject, Key, Obj, Object, Resource};
 
     fn job(number: usize) -> ChildRef {
         ChildRef { kind: 0, key: Key::new("shop", &format!("job-{number}")) }

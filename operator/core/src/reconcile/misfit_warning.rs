@@ -1,7 +1,7 @@
 //! [`WarnOfMisfit`]: records an Event about a stored value that does not fit its type, where no `Ready` shows it.
 
 use super::machine::{Machine, Procedure, StepResult};
-use crate::operator::readiness::RECONCILE_FAILED;
+use crate::readiness::RECONCILE_FAILED;
 use alloc::string::String;
 
 /// One warning Event. It writes nothing to the parent.

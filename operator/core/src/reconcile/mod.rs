@@ -78,9 +78,9 @@ mod volumes;
 mod warnings;
 mod writer;
 
-pub use crate::operator::installation::Installation;
-pub use crate::operator::pods::{EventTicket, EventTurns, PODS, Pace, Permit, SharedPace};
-pub use crate::operator::volumes::{CLAIMS, Claim, is_stateful_set};
+pub use crate::installation::Installation;
+pub use crate::pods::{EventTicket, EventTurns, PODS, Pace, Permit, SharedPace};
+pub use crate::volumes::{CLAIMS, Claim, is_stateful_set};
 pub use apply::ApplyChild;
 pub use begin::{Begin, Begun, Function};
 pub use caches::ClaimCache;

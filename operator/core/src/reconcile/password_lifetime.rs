@@ -22,12 +22,12 @@ use super::failure::Failure;
 use super::io::{Limitation, Notice};
 use super::machine::Machine;
 use super::volumes::{latest_child, watches_claims};
-use crate::operator::children::{Desired, mentions};
-use crate::operator::view::{WorkloadView, metadata};
-use crate::operator::volumes::{CHECKED, OUTLIVES, SECRET_FIELDS, SET_FIELDS, is_stateful_set};
-use crate::time::Duration;
+use crate::children::{Desired, mentions};
+use crate::view::{WorkloadView, metadata};
+use crate::volumes::{CHECKED, OUTLIVES, SECRET_FIELDS, SET_FIELDS, is_stateful_set};
 use alloc::format;
 use core::mem;
+use informer_core::time::Duration;
 use serde_json::Value;
 
 /// Begins the call of a stated child. It removes the owner from a password that has to outlive the parent, and fails

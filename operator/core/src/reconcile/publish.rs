@@ -15,18 +15,18 @@ use super::machine::{Machine, Procedure, StepResult};
 use super::ready_facts::ready_facts;
 use super::report::WriteReport;
 use super::task::Task;
-use crate::controller::Verdict;
+use crate::Readiness;
 use crate::controller::ending::Conclusion;
-use crate::controller::outcome::failure_cause;
-use crate::operator::Readiness;
-use crate::operator::readiness::RECONCILE_FAILED;
-use crate::operator::status::StatusReport;
+use crate::readiness::RECONCILE_FAILED;
+use crate::status::StatusReport;
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::{IntoIter, Vec};
 use core::mem;
 use core::task::{Poll, ready};
+use informer_core::__private::errors::failure_cause;
+use informer_core::controller::Verdict;
 
 /// Its result is what the queue does with the key.
 pub(super) struct Publish<'a> {
@@ -98,6 +98,7 @@ impl<'a> Publish<'a> {
             }
             Verdict::Done | Verdict::RequeueAfter(_) => format!("cannot write the status: {failure}"),
             Verdict::Panicked(_) | Verdict::CutShort(_) | Verdict::Unanswered => return self.warn_next(machine),
+            _ => return self.warn_next(machine),
         });
         self.failure = Some(failure_cause(&self.verdict));
         if !failure.is(ErrorClass::Rejected) {

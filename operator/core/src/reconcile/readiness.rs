@@ -19,11 +19,11 @@ use super::children::ObjectId;
 use super::failure::Failure;
 use super::machine::Machine;
 use super::state::Reconcile;
-use crate::object::{Key, Resource};
-use crate::operator::Readiness;
-use crate::operator::children::is_workload;
-use crate::operator::readiness::{CombinedReadiness, NOT_APPLIED};
+use crate::Readiness;
+use crate::children::is_workload;
+use crate::readiness::{CombinedReadiness, NOT_APPLIED};
 use alloc::vec::Vec;
+use informer_core::object::{Key, Resource};
 
 /// Which children count.
 #[derive(Clone, Copy, PartialEq)]

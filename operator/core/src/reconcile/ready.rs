@@ -32,11 +32,11 @@
 //! message that differs only in a child's progress, such as its count of ready Pods, is written after a delay.
 
 use super::rollout_reports::BLOCKED;
-use crate::object::Condition;
-use crate::operator::readiness::{IN_PROGRESS, POD_PROBLEM};
-use crate::operator::status::StatusReport;
+use crate::readiness::{IN_PROGRESS, POD_PROBLEM};
+use crate::status::StatusReport;
 use alloc::format;
 use alloc::string::String;
+use informer_core::object::Condition;
 
 /// What the library has found out about a parent. Each condition is what `Ready` says if that fact decides.
 #[derive(Default)]
@@ -74,10 +74,9 @@ pub(super) fn decide_ready(facts: &ReadyFacts, report: &StatusReport, ready_type
     let of_library = report.dropped().override_ready(of_facts);
     // A `Ready` that the reconciler has reported can only make the parent unready.
     let of_reconciler = if of_library.is_true() { report.objection(ready_type) } else { None };
-    Some(Ready {
-        is_waiting: facts.is_waiting || of_reconciler.is_some(),
-        condition: Condition { type_: ready_type.into(), ..of_reconciler.cloned().unwrap_or(of_library) },
-    })
+    let mut condition = of_reconciler.cloned().unwrap_or(of_library);
+    condition.type_ = ready_type.into();
+    Some(Ready { is_waiting: facts.is_waiting || of_reconciler.is_some(), condition })
 }
 
 /// What changes the reason and the message of the conclusion's condition, but not its status.

@@ -6,13 +6,13 @@ use super::diagnose::timer_after;
 use super::machine::Machine;
 use super::ready::{Details, ReadyFacts};
 use super::rollout_reports::report_blockers;
-use crate::controller::Verdict;
+use crate::Readiness;
 use crate::controller::ending::Conclusion;
-use crate::object::Condition;
-use crate::operator::Readiness;
-use crate::operator::status::ProgressDelay;
+use crate::status::ProgressDelay;
 use alloc::format;
 use alloc::string::String;
+use informer_core::controller::Verdict;
+use informer_core::object::Condition;
 
 pub(super) fn ready_facts(
     machine: &mut Machine<'_>,

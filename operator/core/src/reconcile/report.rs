@@ -11,19 +11,19 @@ use super::machine::{Machine, Procedure, StepResult};
 use super::ready::{ReadyFacts, decide_ready};
 use super::stalled::decide_stalled;
 use super::status::WriteStatus;
-use crate::controller::Verdict;
+use crate::children::Note;
 use crate::controller::ending::Conclusion;
-use crate::object::Condition;
-use crate::operator::children::Note;
-use crate::operator::ready_notes::ReadyNotes;
-use crate::operator::rollout::keeps_running;
-use crate::operator::status::{ProgressDelay, StatusReport};
-use crate::time::Duration;
+use crate::ready_notes::ReadyNotes;
+use crate::rollout::keeps_running;
+use crate::status::{ProgressDelay, StatusReport};
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::task::{Poll, ready};
+use informer_core::controller::Verdict;
+use informer_core::object::Condition;
+use informer_core::time::Duration;
 
 /// The result is true if the status has changed.
 pub struct WriteReport<'a> {

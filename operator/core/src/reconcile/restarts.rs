@@ -5,14 +5,14 @@ use super::failure::Failure;
 use super::io::Request;
 use super::machine::{Machine, Procedure, StepResult};
 use super::reads::Reads;
-use crate::object::Key;
-use crate::operator::children::pod_selector;
-use crate::operator::pods::{has_pods, last_restart};
-use crate::operator::rollout::{Restarts, keeps_running};
-use crate::operator::view::metadata;
+use crate::children::pod_selector;
+use crate::pods::{has_pods, last_restart};
+use crate::rollout::{Restarts, keeps_running};
+use crate::view::metadata;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::task::{Poll, ready};
+use informer_core::object::Key;
 
 /// Its result is about the reconcile's own parent. A restart of another parent is reported to the rollout's slots.
 pub(super) struct ReadRestarts {

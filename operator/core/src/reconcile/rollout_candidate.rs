@@ -9,8 +9,8 @@ use super::failure::Failure;
 use super::inputs::changed_inputs;
 use super::machine::Machine;
 use super::volumes::Volumes;
-use crate::operator::children::count_owned_fields;
-use crate::operator::rollout::{Candidate, ROLLOUT_CHILD_FIELDS, StoredChild, child_id};
+use crate::children::count_owned_fields;
+use crate::rollout::{Candidate, ROLLOUT_CHILD_FIELDS, StoredChild, child_id};
 use alloc::collections::BTreeSet;
 use serde_json::Value;
 

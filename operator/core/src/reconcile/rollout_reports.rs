@@ -5,13 +5,13 @@ use super::inputs::changed_inputs;
 use super::io::{Limitation, Notice};
 use super::machine::Machine;
 use super::rollout_candidate::candidate;
-use crate::object::Key;
-use crate::operator::Readiness;
-use crate::operator::plan::ObjectName;
-use crate::operator::rollout::{Census, RolloutRules, Slots, keeps_running};
+use crate::Readiness;
+use crate::plan::ObjectName;
+use crate::rollout::{Census, RolloutRules, Slots, keeps_running};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use informer_core::object::Key;
 
 /// The reason of the Event, which also introduces its text in the message of `Ready`.
 pub(super) const BLOCKED: &str = "RolloutBlocked";

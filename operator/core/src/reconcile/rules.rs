@@ -1,13 +1,13 @@
 //! [`Rules`]: how the reconciles of one controller differ from those of another.
 
-use crate::object::{Key, Resource};
-use crate::operator::children::{Retention, is_built_in_group};
-use crate::operator::installation::Installation;
-use crate::operator::readiness::{Judge, ReadinessRule};
-use crate::time::Duration;
+use crate::children::{Retention, is_built_in_group};
+use crate::installation::Installation;
+use crate::readiness::{Judge, ReadinessRule};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use informer_core::object::{Key, Resource};
+use informer_core::time::Duration;
 use serde_json::Value;
 
 /// The settings of a `Reconciler`. The adapters' type of that name documents them.

@@ -14,11 +14,11 @@ use super::failure::{ErrorClass, Failure};
 use super::io::Request;
 use super::machine::{Machine, Procedure, StepResult};
 use super::task::Task;
-use crate::operator::children::{
+use crate::children::{
     ApplyRequest, PatchFormat, Purpose, Refusal, abandonment, emptying, is_built_in_group, refuses_only_nulls,
     refuses_own_field, refuses_stated_field,
 };
-use crate::operator::status::{MigrationStep, ParentMigration};
+use crate::status::{MigrationStep, ParentMigration};
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::string::String;

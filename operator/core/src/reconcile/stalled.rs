@@ -9,8 +9,8 @@
 //! | is any other | is removed if it has the reason `GaveUp` |
 
 use super::ready::ReadyFacts;
-use crate::object::Condition;
-use crate::operator::status::StatusReport;
+use crate::status::StatusReport;
+use informer_core::object::Condition;
 
 const STALLED: &str = "Stalled";
 /// It distinguishes the library's condition from one that a reconciler or another controller has written.
@@ -23,6 +23,10 @@ pub(super) fn decide_stalled(facts: &ReadyFacts, report: &StatusReport, ready_ty
     }
     Some(match facts.conclusion.as_ref().filter(|_| facts.has_given_up) {
         Some(failure) => Condition::new(STALLED, true, GAVE_UP, &*failure.message),
-        None => Condition { reason: GAVE_UP.into(), ..Condition::absent(STALLED) },
+        None => {
+            let mut removal = Condition::absent(STALLED);
+            removal.reason = GAVE_UP.into();
+            removal
+        }
     })
 }

@@ -13,17 +13,17 @@ use super::task::Task;
 use super::tracked_reads::TrackedReads;
 use super::turn::Turn;
 use super::unsaved_report::SaveHistory;
-use crate::controller::End;
-use crate::object::{DynamicObject, Key, KeyRef, Obj, Resource};
-use crate::operator::Readiness;
-use crate::operator::children::Refusal;
-use crate::operator::status::StatusReport;
-use crate::time::Time;
+use crate::End;
+use crate::Readiness;
+use crate::children::Refusal;
+use crate::status::StatusReport;
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::sync::Weak;
 use alloc::vec::Vec;
 use core::mem;
+use informer_core::object::{DynamicObject, Key, KeyRef, Obj, Resource};
+use informer_core::time::Time;
 
 /// What one reconcile has done so far.
 #[derive(Default)]

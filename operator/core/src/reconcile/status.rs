@@ -25,16 +25,17 @@ use super::io::{Limitation, Notice, Request};
 use super::machine::{MAX_CONFLICTS, Machine, Procedure, StepResult};
 use super::status_change::status_change;
 use super::status_memory::{Freshness, StatusRecord};
-use crate::object::{Uid, Version, stored_version};
-use crate::operator::children::{PatchFormat, Rival};
-use crate::operator::status::{DroppedFields, MigrationStep, ParentMigration, StatusDigest};
-use crate::operator::status::{StatusTurn, StatusUpdate, StatusWrite};
-use crate::operator::view::metadata;
-use crate::wire::rfc3339;
+use crate::children::{PatchFormat, Rival};
+use crate::status::{DroppedFields, MigrationStep, ParentMigration, StatusDigest};
+use crate::status::{StatusTurn, StatusUpdate, StatusWrite};
+use crate::view::metadata;
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::string::ToString;
 use core::task::{Poll, ready};
+use informer_core::__private::informer::stored_version;
+use informer_core::__private::wire::rfc3339;
+use informer_core::object::{Uid, Version};
 use serde_json::Value;
 
 /// One write of the status.

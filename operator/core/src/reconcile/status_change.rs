@@ -4,11 +4,11 @@
 //! `Echoes` recognizes such a loop, and this file finds the part of the status to name.
 
 use crate::controller::echoes::StatusChange;
-use crate::operator::json::members;
-use crate::operator::view::{condition, conditions};
-use crate::wire::rfc3339_seconds;
+use crate::json::members;
+use crate::view::{condition, conditions};
 use alloc::format;
 use alloc::vec::Vec;
+use informer_core::__private::wire::rfc3339_seconds;
 use serde_json::Value;
 
 /// A reconciler may read the clock at its start, and can run for this long by default.

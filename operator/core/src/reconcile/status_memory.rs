@@ -3,11 +3,12 @@
 use super::caches::{Cached, Caches};
 use super::failure::Failure;
 use super::unsaved_report::UnsavedReport;
-use crate::object::{Uid, Version, VersionRef, stored_version};
-use crate::operator::children::Parent;
-use crate::operator::status::{DroppedFields, StatusDigest, StatusFight};
-use crate::operator::view::conditions;
+use crate::children::Parent;
+use crate::status::{DroppedFields, StatusDigest, StatusFight};
+use crate::view::conditions;
 use alloc::boxed::Box;
+use informer_core::__private::informer::stored_version;
+use informer_core::object::{Uid, Version, VersionRef};
 use serde_json::Value;
 
 /// What earlier reconciles have found out about the status of one parent.

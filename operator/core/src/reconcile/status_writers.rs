@@ -1,8 +1,8 @@
 //! Who has written a parent's status, according to its `managedFields`.
 
-use crate::operator::json::members;
-use crate::operator::status::status_manager;
-use crate::operator::view::{FieldsEntry, condition, metadata};
+use crate::json::members;
+use crate::status::status_manager;
+use crate::view::{FieldsEntry, condition, metadata};
 use serde_json::Value;
 
 /// The condition's step in a field set.

@@ -10,14 +10,14 @@ use super::claims::GuardClaims;
 use super::failure::{ErrorClass, Failure};
 use super::io::{ChildEffect, Request, into_items};
 use super::machine::{Machine, Procedure, StepResult};
-use crate::object::Key;
-use crate::operator::children::{ApplyRequest, Deletion, Proof};
-use crate::operator::rollout::{StuckPod, is_held, stuck_pod_selector};
-use crate::operator::view::metadata;
-use crate::operator::volumes::is_stateful_set;
+use crate::children::{ApplyRequest, Deletion, Proof};
+use crate::rollout::{StuckPod, is_held, stuck_pod_selector};
+use crate::view::metadata;
+use crate::volumes::is_stateful_set;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::task::{Poll, ready};
+use informer_core::object::Key;
 use serde_json::Value;
 
 /// Follows the apply of a StatefulSet. It decides from fresh reads only.

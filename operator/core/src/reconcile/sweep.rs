@@ -20,11 +20,11 @@ use super::caches::{Caches, ChildRef, Unwanted};
 use super::failure::{ErrorClass, Failure};
 use super::io::{ChildEffect, Request, dynamic};
 use super::machine::{Machine, Procedure, StepResult};
-use crate::object::{DynamicObject, Key, Obj};
-use crate::operator::children::{ApplyRequest, Deletion, Leftover, Prunable, Refusal, Stored, distant_index_value};
+use crate::children::{ApplyRequest, Deletion, Leftover, Prunable, Refusal, Stored, distant_index_value};
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::task::{Poll, ready};
+use informer_core::object::{DynamicObject, Key, Obj};
 use serde_json::json;
 
 /// One sweep. If one child cannot be deleted, the others still are, and the result is the first failure.

@@ -1,6 +1,6 @@
 //! [`Task`]: what a reconcile is for. `Begin` chooses it.
 
-use crate::object::{DynamicObject, Obj};
+use informer_core::object::{DynamicObject, Obj};
 
 #[derive(Default)]
 pub(super) enum Task {

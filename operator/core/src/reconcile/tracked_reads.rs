@@ -1,9 +1,9 @@
 //! [`TrackedReads`]: the inputs of one reconcile, which are the objects that it has read through its context.
 
-use crate::object::{Key, Resource};
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::String;
+use informer_core::object::{Key, Resource};
 use xxhash_rust::xxh64::xxh64;
 
 /// Longer than a namespace (63 bytes), a slash and a name (253 bytes).

@@ -8,7 +8,7 @@
 //!
 //! The calls of an `Admitted` reconcile do not ask again. A deleted PersistentVolumeClaim makes any turn `Waiting`.
 
-use crate::operator::Readiness;
+use crate::Readiness;
 use alloc::string::String;
 use alloc::vec::Vec;
 

@@ -5,7 +5,7 @@
 use super::caches::Cached;
 use super::machine::Machine;
 use super::task::Task;
-use crate::escape::ShellWord;
+use crate::shell_word::ShellWord;
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;

@@ -3,17 +3,17 @@
 use super::caches::Cached;
 use super::ready::pod_problem_in;
 use super::rules::Rules;
-use crate::object::Key;
-use crate::operator::pods::is_start_failure;
-use crate::operator::readiness::POD_PROBLEM;
-use crate::operator::view::condition;
-use crate::operator::volumes::RECORD_FIELDS;
-use crate::time::Duration;
+use crate::pods::is_start_failure;
+use crate::readiness::POD_PROBLEM;
+use crate::view::condition;
+use crate::volumes::RECORD_FIELDS;
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::cmp::Reverse;
+use informer_core::object::Key;
+use informer_core::time::Duration;
 
 /// A reconciler chooses its own reasons, and each becomes a time series.
 const MAX_REASONS: usize = 64;

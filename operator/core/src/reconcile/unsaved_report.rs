@@ -1,7 +1,7 @@
 //! What a parent's memory keeps of status fields that could not be written. Only `unsaved.rs` sets these fields.
 
-use crate::operator::children::Parent;
-use crate::operator::status::StatusReport;
+use crate::children::Parent;
+use crate::status::StatusReport;
 use alloc::string::String;
 
 /// Status fields that a run has reported but could not write, with the parent as that run saw it.

@@ -5,13 +5,13 @@
 
 use super::caches::{ChildRef, ClaimCache};
 use super::machine::Machine;
-use crate::object::Key;
-use crate::operator::Readiness;
-use crate::operator::field_mask::FieldMask;
-use crate::operator::volumes::{Claim, ClaimUse, SET_FIELDS, SetClaims, rescue};
-use crate::time::Duration;
+use crate::Readiness;
+use crate::field_mask::FieldMask;
+use crate::volumes::{Claim, ClaimUse, SET_FIELDS, SetClaims, rescue};
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
+use informer_core::object::Key;
+use informer_core::time::Duration;
 use serde_json::Value;
 
 /// How often a parent with a finding runs. A predicate may hide its acceptance, and the watch of claims may be failing.

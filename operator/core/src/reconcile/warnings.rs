@@ -1,7 +1,7 @@
 //! [`Warnings`]: limits the warning Events of one parent, which every reconcile would otherwise repeat.
 
-use crate::time::{Duration, Time};
 use alloc::vec::Vec;
+use informer_core::time::{Duration, Time};
 use xxhash_rust::xxh64::xxh64;
 
 /// The server keeps an Event for an hour.

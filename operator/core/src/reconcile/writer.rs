@@ -13,12 +13,12 @@
 
 use super::children::is_same_resource;
 use super::rules::Rules;
-use crate::informer::registry::Scope;
-use crate::object::Resource;
-use crate::selector::{FieldSelector, LabelSelector, LabelTest};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use informer_core::__private::registry::Scope;
+use informer_core::object::Resource;
+use informer_core::selector::{FieldSelector, LabelSelector, LabelTest};
 
 const RENAME: &str = "give one of them its own Controller::field_manager and Reconciler::condition_type, preferably \
                       one without children. If the renamed one has children, apply them with Child::adopt for one release";
@@ -123,6 +123,7 @@ fn excludes_by_label(ours: &LabelSelector, theirs: &LabelSelector) -> bool {
             LabelTest::Absent => is_rejected(None),
             LabelTest::NotEquals(_) | LabelTest::NotIn(_) | LabelTest::Exists => false,
             LabelTest::Greater(_) | LabelTest::Less(_) => false,
+            _ => false,
         }
     })
 }

@@ -4,15 +4,15 @@ use super::creation::{CREATION_NOTE, created_at};
 use super::notes::{NotedChild, Notes};
 use super::state::{RolloutPhase, RolloutState, UNKNOWN_REVISION};
 use super::{CANARY, ROLLOUT_ANNOTATION};
-use crate::object::Resource;
-use crate::operator::children::{content_hash, is_built_in_group, is_workload};
-use crate::operator::field_mask::FieldMask;
-use crate::operator::readiness::{IN_PROGRESS, NOT_APPLIED, POD_PROBLEM, RECONCILE_FAILED};
-use crate::operator::ready_notes::ReadyNotes;
-use crate::operator::view::{ConditionView, WorkloadView, condition, metadata};
+use crate::children::{content_hash, is_built_in_group, is_workload};
+use crate::field_mask::FieldMask;
+use crate::readiness::{IN_PROGRESS, NOT_APPLIED, POD_PROBLEM, RECONCILE_FAILED};
+use crate::ready_notes::ReadyNotes;
+use crate::view::{ConditionView, WorkloadView, condition, metadata};
 use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
+use informer_core::object::Resource;
 use serde_json::Value;
 
 const METADATA_FIELDS: FieldMask = FieldMask(&[

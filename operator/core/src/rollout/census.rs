@@ -4,12 +4,12 @@ use super::candidate::Candidate;
 use super::settings::RolloutRules;
 use super::state::{RolloutPhase, RolloutState};
 use super::trial::{Blame, Duty, Pods, Slot};
-use crate::object::{Key, Version};
-use crate::time::Duration;
 use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use informer_core::object::{Key, Version};
+use informer_core::time::Duration;
 use serde_json::Value;
 
 /// The cache of the parents, indexed by [`RolloutRules::index_values`]. It contains every write of earlier leaders.

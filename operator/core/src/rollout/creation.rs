@@ -14,7 +14,7 @@
 //! still counts as new, so it needs no slot for another revision. The annotation is ignored if the uid or the type
 //! differs.
 
-use crate::operator::view::metadata;
+use crate::view::metadata;
 use serde_json::Value;
 
 /// The annotation. It starts like the notes about children, so it does not count as an input of the reconciler.

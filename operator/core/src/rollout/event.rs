@@ -1,12 +1,12 @@
 //! [`RolloutEvent`] and [`RolloutDecision`]: the input and the result of [`Census::decide`](super::Census::decide).
 
 use super::state::RolloutState;
-use crate::object::Key;
-use crate::operator::children::Alteration;
-use crate::operator::readiness::Readiness;
-use crate::time::Duration;
+use crate::children::Alteration;
+use crate::readiness::Readiness;
 use alloc::string::String;
 use alloc::vec::Vec;
+use informer_core::object::Key;
+use informer_core::time::Duration;
 
 /// A call that a reconcile is about to make, or its end.
 #[derive(Clone, Debug)]

@@ -55,12 +55,12 @@
 //!   10 KiB.
 
 use super::trial::{Blame, Duty, Evidence, History, Pods, Setback, Slot, Trial};
-use crate::object::{Key, Resource};
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::num::NonZeroU64;
+use informer_core::object::{Key, Resource};
 
 /// These two keep the message below the 32 KiB that a standard condition may have.
 const MAX_CHILD_BYTES: usize = 20 * 1_024;

@@ -4,10 +4,10 @@
 //! An index has each such child under its namespace, and under every short part of its name. The values of a parent's key are among
 //! those of its children, so the rarest one gives few candidates, however many children were restored.
 
-use crate::object::KeyRef;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use informer_core::object::KeyRef;
 
 /// The bytes in one part of a name. Four digits tell 10,000 parents apart.
 const PART: usize = 4;
@@ -39,8 +39,8 @@ pub fn restored_index_values(key: KeyRef<'_>) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::object::Key;
     use alloc::collections::BTreeMap;
+    use informer_core::object::Key;
 
     /// How many children are looked at for the last parent. Also checks that none of its own is missed.
     fn candidates(parents: usize, key: fn(usize) -> Key) -> usize {

@@ -3,11 +3,11 @@
 use super::ROLLOUT_ANNOTATION;
 use super::candidate::Candidate;
 use super::state::{RolloutPhase, RolloutState, UNKNOWN_REVISION};
-use crate::escape::ShellWord;
-use crate::time::Duration;
+use crate::shell_word::ShellWord;
 use alloc::format;
 use alloc::string::String;
 use core::ops::RangeInclusive;
+use informer_core::time::Duration;
 use serde_json::Value;
 
 const MAX_REVISION_BYTES: usize = 128;
@@ -19,7 +19,7 @@ const PERIODS_PER_TIMEOUT: u64 = 16;
 /// to `Controller::rollout`.
 ///
 /// ```
-/// # mod informer_tokio { pub use informer_core::controller::Rollout; }
+/// # mod informer_tokio { pub use informer_operator::Rollout; }
 /// use informer_tokio::Rollout;
 ///
 /// // Two parents change at a time, and a rollback also replaces the Pods that never started.
@@ -271,7 +271,7 @@ impl RolloutRules {
 
     /// True if both revisions start with a version, and this one's is lower than that of `other`.
     pub fn is_older_than(&self, other: &str) -> bool {
-        crate::operator::releases::is_older(self.revision(), other)
+        crate::releases::is_older(self.revision(), other)
     }
 
     /// The command that releases the parent which has this name for kubectl.

@@ -3,12 +3,12 @@
 //! Its reason is the phase. Its message is `v1 -> v2`, or `v2` when complete. A second condition has the [`Notes`].
 
 use super::notes::Notes;
-use crate::object::Condition;
-use crate::operator::json::items;
-use crate::operator::view::{ConditionView, conditions, metadata};
-use crate::wire::rfc3339;
+use crate::json::items;
+use crate::view::{ConditionView, conditions, metadata};
 use alloc::format;
 use alloc::string::String;
+use informer_core::__private::wire::rfc3339;
+use informer_core::object::Condition;
 use serde_json::{Value, json};
 
 /// The completed revision of a parent that has completed none, or has given up its slot.

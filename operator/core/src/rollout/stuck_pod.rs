@@ -3,8 +3,8 @@
 //! A StatefulSet replaces no Pod while one is not ready, even if that has a template which was since corrected.
 //! Such a Pod is *blocking*. It is *stuck* unless it may be recovering by itself.
 
-use crate::operator::children::pod_selector;
-use crate::operator::view::{OwnerView, PodView, WorkloadView};
+use crate::children::pod_selector;
+use crate::view::{OwnerView, PodView, WorkloadView};
 use alloc::string::String;
 use alloc::vec::Vec;
 use serde_json::Value;

@@ -1,8 +1,8 @@
 //! Spreads shards over replicas by rendezvous hashing with a bounded load.
 
-use crate::rng::Rng;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
+use informer_core::rng::Rng;
 
 /// Returns each shard's replica. Loads differ by at most one, and most shards stay when a replica joins or leaves.
 pub(super) fn assign<'a>(shards: u16, replicas: &BTreeSet<&'a str>) -> BTreeMap<u16, &'a str> {

@@ -1,7 +1,7 @@
 //! What a replica knows about the other members of its group.
 
 use super::Assignment;
-use crate::time::Time;
+use informer_core::time::Time;
 
 /// True if the last list has shown that no other replica is a live member, in any layout.
 pub fn is_alone(assignment: &Assignment) -> bool {

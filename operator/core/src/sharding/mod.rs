@@ -15,11 +15,11 @@ pub(crate) mod outage;
 mod tests;
 
 use crate::leader::{Election, Record, Timing};
-use crate::selector::{Shard, ShardBy};
-use crate::time::Time;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::String;
+use informer_core::selector::{Shard, ShardBy};
+use informer_core::time::Time;
 
 /// One replica's view of a sharded controller.
 #[derive(Debug)]

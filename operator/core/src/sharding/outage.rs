@@ -1,7 +1,7 @@
 //! Keeps the members of a group alive through an outage of the API server.
 
 use super::Assignment;
-use crate::time::Time;
+use informer_core::time::Time;
 
 /// Records that a list which was sent at `sent` has failed.
 ///

@@ -1,8 +1,8 @@
 use super::assign::assign;
 use super::*;
 use crate::leader::{Input, Output, Request, Response};
-use crate::object::Version;
-use crate::time::Duration;
+use informer_core::object::Version;
+use informer_core::time::Duration;
 
 fn at(seconds: u64) -> Time {
     Time::from_millis(seconds * 1_000)

@@ -1,10 +1,11 @@
 //! [`ConditionChanges`]: edits a stored list of conditions, and keeps the members that [`Condition`] does not have.
 
-use crate::object::Condition;
-use crate::operator::json::{hash, items, managed_fields, members, text};
-use crate::operator::view::{ConditionView, Conditions, conditions, metadata, type_of};
+use crate::json::{hash, items, managed_fields, members, text};
+use crate::view::{ConditionView, Conditions, conditions, metadata, type_of};
 use alloc::string::String;
 use alloc::vec::Vec;
+use informer_core::__private::conditions::is_absent;
+use informer_core::object::Condition;
 use serde_json::{Value, json};
 
 /// The conditions to set, and the types of those to remove.
@@ -35,7 +36,7 @@ impl ConditionChanges {
         let mut changes = ConditionChanges::default();
         for mut condition in conditions {
             changes.leave(&condition.type_);
-            if condition.is_absent {
+            if is_absent(&condition) {
                 changes.removed.push(Removed { type_: condition.type_, reason: condition.reason });
             } else {
                 condition.last_transition_time = None;

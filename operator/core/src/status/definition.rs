@@ -1,11 +1,11 @@
 //! Adds to a CustomResourceDefinition what the library's status needs.
 
-use crate::decode::parent::{Probe, accepts_status};
-use crate::object::Condition;
-use crate::operator::json::{items, members, remove, text};
+use crate::json::{items, members, remove, text};
 use alloc::format;
 use alloc::string::ToString;
 use alloc::vec::Vec;
+use informer_core::__private::conditions::condition_schema;
+use informer_core::__private::decode::{Probe, accepts_status};
 use serde_json::{Value, json};
 
 const KEEPS_UNKNOWN: &str = "x-kubernetes-preserve-unknown-fields";
@@ -89,7 +89,7 @@ pub(super) fn complete_status_schema(status: &mut Value) {
     conditions["type"] = "array".into();
     conditions["x-kubernetes-list-type"] = "map".into();
     conditions["x-kubernetes-list-map-keys"] = json!(["type"]);
-    let standard = Condition::schema();
+    let standard = condition_schema();
     let condition = object_at(conditions, &["items"]);
     condition["type"] = "object".into();
     condition["required"] = standard["required"].clone();

@@ -5,9 +5,9 @@
 //! status. They also differ after any write to the status, even a hidden one, because that changes its `managedFields`
 //! entries. An edit of the spec changes neither, so it needs no read.
 
-use crate::object::Resource;
-use crate::operator::json::{hash, managed_fields, normalize};
-use crate::operator::view::FieldsEntry;
+use crate::json::{hash, managed_fields, normalize};
+use crate::view::FieldsEntry;
+use informer_core::object::Resource;
 use serde_json::Value;
 
 /// A hash of the parts of an object that a [`StatusWrite`](super::StatusWrite) reads.
@@ -44,7 +44,7 @@ impl StatusDigest {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::operator::json::remove;
+    use crate::json::remove;
     use serde_json::json;
 
     const SITES: Resource = Resource::namespaced("example.com", "v1", "sites", "Site");

@@ -1,13 +1,13 @@
 //! [`DroppedFields`]: the stated status fields that the server has not stored, because the installed CRD lacks them.
 
-use crate::object::{Condition, Resource};
-use crate::operator::children::is_built_in_group;
-use crate::operator::json::{items, members};
-use crate::operator::needs::abridged;
+use crate::children::is_built_in_group;
+use crate::json::{items, members};
+use crate::needs::abridged;
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::fmt;
+use informer_core::object::{Condition, Resource};
 use serde_json::Value;
 
 /// How many fields a message names.
@@ -126,7 +126,7 @@ pub(super) fn is_zero(value: &Value) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::operator::status::StatusReport;
+    use crate::status::StatusReport;
     use serde_json::json;
 
     const SITES: Resource = Resource::namespaced("example.com", "v1", "sites", "Site");

@@ -9,14 +9,14 @@
 //! | Each was stated with this value before | A correction of drift | `Repair`, or `Wait` after too many in a row |
 
 use super::{StatusUpdate, StatusWrite};
-use crate::operator::children::{Rewrites, Rival};
-use crate::operator::fieldset::{field_element, item_element};
-use crate::operator::json::{hash, members};
-use crate::operator::view::{conditions, metadata};
-use crate::time::{Duration, Time};
+use crate::children::{Rewrites, Rival};
+use crate::fieldset::{field_element, item_element};
+use crate::json::{hash, members};
+use crate::view::{conditions, metadata};
 use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::vec::Vec;
+use informer_core::time::{Duration, Time};
 use serde_json::{Value, json};
 use xxhash_rust::xxh64::xxh64;
 
@@ -164,9 +164,9 @@ fn path_in_patch(name: &str, mut patch: &Value) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::object::Condition;
     use alloc::format;
     use alloc::string::ToString;
+    use informer_core::object::Condition;
 
     fn write(fields: &Value, conditions: &[Condition]) -> StatusWrite {
         StatusWrite::new(StatusUpdate::new(fields.clone(), conditions.into(), None, "c"), "now".into())

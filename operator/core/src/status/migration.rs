@@ -13,9 +13,9 @@
 //! | Patch | v3 | v3 | v2 | |
 
 use super::status_manager;
-use crate::operator::api_versions::migration_patch;
-use crate::operator::json::managed_fields;
-use crate::operator::view::{FieldsEntry, metadata, type_of};
+use crate::api_versions::migration_patch;
+use crate::json::managed_fields;
+use crate::view::{FieldsEntry, metadata, type_of};
 use alloc::collections::BTreeSet;
 use alloc::string::String;
 use serde_json::Value;

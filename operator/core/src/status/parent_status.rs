@@ -1,12 +1,12 @@
 //! [`ParentStatus`]: a ready-made type for the status of a custom resource.
 
 use super::report::with_defaults;
-use crate::decode::parent::{IGNORE_MISFITS, Misfits, decode_status_fields};
-use crate::object::Condition;
-use crate::object::number::serialize_members;
-use crate::operator::json::to_json;
+use crate::json::to_json;
 use alloc::vec::Vec;
 use core::ops::Deref;
+use informer_core::__private::decode::{IGNORE_MISFITS, Misfits, decode_status_fields};
+use informer_core::__private::number::serialize_members;
+use informer_core::object::Condition;
 use serde::de::{DeserializeOwned, Error};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::{Map, Value};
@@ -18,7 +18,7 @@ use serde_json::{Map, Value};
 /// `cx.report`.
 ///
 /// ```
-/// # mod informer_tokio { pub use informer_core::operator::ParentStatus; }
+/// # mod informer_tokio { pub use informer_operator::ParentStatus; }
 /// use informer_tokio::ParentStatus;
 ///
 /// #[derive(Default, serde::Deserialize, serde::Serialize)]

@@ -2,13 +2,13 @@
 //!
 //! A workload's status changes with each of its Pods. Most are ready before the delay ends, so their progress is never written.
 
-use crate::object::Condition;
-use crate::operator::field_mask::FieldMask;
-use crate::operator::readiness::IN_PROGRESS;
-use crate::operator::view::condition;
-use crate::time::{Duration, Time};
+use crate::field_mask::FieldMask;
+use crate::readiness::IN_PROGRESS;
+use crate::view::condition;
 use alloc::boxed::Box;
 use core::mem;
+use informer_core::object::Condition;
+use informer_core::time::{Duration, Time};
 use serde_json::Value;
 
 const DELAY: Duration = Duration::from_secs(30);

@@ -14,11 +14,12 @@
 use super::dropped::is_zero;
 use super::update::StatusUpdate;
 use super::{DroppedFields, RESERVED};
-use crate::object::Condition;
-use crate::operator::children::Parent;
-use crate::operator::json::{difference, items, members, merge, normalize, remove};
+use crate::children::Parent;
+use crate::json::{difference, items, members, merge, normalize, remove};
 use alloc::string::String;
 use alloc::vec::Vec;
+use informer_core::__private::conditions::is_absent;
+use informer_core::object::Condition;
 use serde_json::{Map, Value};
 
 /// What a reconcile has reported so far.
@@ -165,7 +166,7 @@ impl StatusReport {
 
     /// The reconciler can report the condition `ready_type` too, but only to say that the parent is not ready.
     pub fn objection(&self, ready_type: &str) -> Option<&Condition> {
-        self.conditions.iter().find(|own| own.type_ == ready_type && !own.is_true() && !own.is_absent)
+        self.conditions.iter().find(|own| own.type_ == ready_type && !own.is_true() && !is_absent(own))
     }
 
     /// True if the reconciler has set or removed the condition of this type.

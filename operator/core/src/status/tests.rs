@@ -1,7 +1,7 @@
 use super::*;
-use crate::object::Condition;
 use alloc::vec;
 use alloc::vec::Vec;
+use informer_core::object::Condition;
 use serde_json::{Value, json};
 
 fn object(status: Value, owned: Value) -> Value {

@@ -1,12 +1,12 @@
 //! [`StatusUpdate`]: the fields, conditions and `observedGeneration` that one controller wants in a status.
 
 use super::conditions::ConditionChanges;
-use crate::object::Condition;
-use crate::operator::json::hash;
-use crate::operator::view::metadata;
+use crate::json::hash;
+use crate::view::metadata;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use informer_core::object::Condition;
 use serde_json::{Value, json};
 
 /// The status that a controller wants.

@@ -5,10 +5,10 @@
 
 use super::DroppedFields;
 use super::update::StatusUpdate;
-use crate::object::Resource;
-use crate::operator::json::{difference, members, merge};
-use crate::operator::view::metadata;
+use crate::json::{difference, members, merge};
+use crate::view::metadata;
 use alloc::string::String;
+use informer_core::object::Resource;
 use serde_json::{Map, Value, json};
 
 /// One write of a [`StatusUpdate`].

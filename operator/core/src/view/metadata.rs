@@ -1,7 +1,7 @@
 //! [`MetadataView`], with an object's owners and `managedFields`, and [`TypeView`].
 
 use super::{Items, Timestamp};
-use crate::operator::json::union;
+use crate::json::union;
 use serde_json::Value;
 
 pub(crate) fn metadata(object: &Value) -> MetadataView<'_> {

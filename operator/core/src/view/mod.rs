@@ -18,7 +18,7 @@ macro_rules! view {
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         pub(crate) struct $view<'a>(pub(crate) &'a serde_json::Value);
 
-        impl<'a> $crate::operator::view::Read<'a> for $view<'a> {
+        impl<'a> $crate::view::Read<'a> for $view<'a> {
             fn read(value: &'a serde_json::Value) -> Self {
                 $view(value)
             }
@@ -26,7 +26,7 @@ macro_rules! view {
 
         impl<'a> $view<'a> {
             $($(#[$member_doc])* pub(crate) fn $name(self) -> $type {
-                $crate::operator::view::Read::read(&self.0$([$path])+)
+                $crate::view::Read::read(&self.0$([$path])+)
             })*
         }
     };
@@ -47,8 +47,8 @@ pub(crate) use pod::{ContainerStatusView, ContainerView, PodView};
 pub(crate) use workload::WorkloadView;
 
 use super::json::{items, text};
-use crate::wire::rfc3339_seconds;
 use core::{iter, slice};
+use informer_core::__private::wire::rfc3339_seconds;
 use serde_json::Value;
 
 /// The items of a list, each as a view.

@@ -1,13 +1,13 @@
 //! [`Claim`]: what is kept of a PersistentVolumeClaim, and which claims belong to a child.
 
-use crate::escape::ShellWord;
-use crate::object::{Key, Resource};
-use crate::operator::field_mask::FieldMask;
-use crate::operator::view::{ClaimView, WorkloadView};
+use crate::field_mask::FieldMask;
+use crate::shell_word::ShellWord;
+use crate::view::{ClaimView, WorkloadView};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::ops::Range;
+use informer_core::object::{Key, Resource};
 use serde_json::Value;
 
 /// The resource of claims.

@@ -17,15 +17,15 @@
 //! | is any other | none |
 
 use super::claim::Claim;
-use crate::escape::ShellWord;
-use crate::object::Key;
-use crate::operator::Readiness;
-use crate::operator::field_mask::FieldMask;
-use crate::operator::view::{MetadataView, metadata};
-use crate::wire::{rfc3339, rfc3339_seconds};
+use crate::Readiness;
+use crate::field_mask::FieldMask;
+use crate::shell_word::ShellWord;
+use crate::view::{MetadataView, metadata};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use informer_core::__private::wire::{rfc3339, rfc3339_seconds};
+use informer_core::object::Key;
 use serde_json::Value;
 
 /// The name of the annotation. Its prefix keeps it out of plans, and out of a child that copies the Secret.

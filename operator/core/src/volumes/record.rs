@@ -9,13 +9,13 @@
 //! The parent's annotation `informer-note-volumes` has a hash of the accepted replacements.
 
 use super::claim::{Claim, ClaimUse, MAX_CLAIMS, SetClaims};
-use crate::object::Key;
-use crate::operator::field_mask::FieldMask;
-use crate::operator::view::WorkloadView;
+use crate::field_mask::FieldMask;
+use crate::view::WorkloadView;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use informer_core::object::Key;
 use serde_json::Value;
 use xxhash_rust::xxh64::xxh64;
 

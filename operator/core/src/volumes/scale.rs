@@ -3,7 +3,7 @@
 //! An autoscaler has scaled a StatefulSet to three, and someone deletes it while no operator runs. If it came back with
 //! one replica, its policy `whenScaled: Delete` would delete the claims of the other two.
 
-use crate::operator::view::{WorkloadView, metadata};
+use crate::view::{WorkloadView, metadata};
 use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::ToString;

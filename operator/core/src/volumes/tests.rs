@@ -1,7 +1,7 @@
 use super::*;
-use crate::object::Key;
 use alloc::format;
 use alloc::vec::Vec;
+use informer_core::object::Key;
 use serde_json::{Value, json};
 
 fn key() -> Key {

@@ -24,7 +24,7 @@ pub struct ApiError {
     pub(crate) causes: Option<String>,
     pub(crate) advice: Option<String>,
     #[cfg(feature = "operator")]
-    pub(crate) refusal: informer_core::__private::children::Refusal,
+    pub(crate) refusal: informer_operator::__private::children::Refusal,
 }
 
 impl ApiError {

@@ -1,6 +1,6 @@
 //! [`ElectionEvent`]: what an observer learns about leader election.
 
-use informer_core::leader::End;
+use informer_operator::leader::End;
 use std::fmt;
 
 /// A change in a leader election, reported as [`Observed::Election`](super::Observed::Election).

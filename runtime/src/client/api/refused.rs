@@ -17,11 +17,11 @@
 
 use super::ApiRequest;
 use crate::base::error::ApiError;
-#[cfg(feature = "operator")]
-use informer_core::__private::children::Refusal;
 use informer_core::__private::errors::{MessageOrigin, redact};
 use informer_core::reflector::check_installed;
 use informer_core::wire::Status;
+#[cfg(feature = "operator")]
+use informer_operator::__private::children::Refusal;
 use serde_json::Value;
 
 /// Leaves room for the request and the advice in the 1,000 characters of a condition.

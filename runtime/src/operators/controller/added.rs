@@ -12,10 +12,10 @@ use crate::base::sync::{Arc, Weak};
 use crate::informers::factory::Lease;
 use crate::informers::handler::HandlerLoop;
 use crate::informers::informer::{AnyCache, InformerHandle};
-use informer_core::__private::controller::Rerun;
 use informer_core::Object;
 use informer_core::controller::Mapper;
 use informer_core::queue::Priority;
+use informer_operator::__private::controller::Rerun;
 use std::fmt;
 
 /// Each one costs a task or thread. The limit also ends a loop in which every reconcile adds the same source.

@@ -4,9 +4,9 @@ use super::own_writes::ExpectedWrite;
 use crate::base::sync::{Arc, Signal};
 use crate::informers::informer::namespaces::{NamespaceGuard, NamespaceSet};
 use crate::informers::informer::{AnyCache, ChangeListener};
-use informer_core::__private::controller::{Admission, Caches, HoldReason};
 use informer_core::Key;
 use informer_core::store::UnknownCause;
+use informer_operator::__private::controller::{Admission, Caches, HoldReason};
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 

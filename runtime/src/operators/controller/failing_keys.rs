@@ -1,8 +1,8 @@
 //! The keys that a factory's controllers cannot reconcile, for the explorer of `informer-testkit`.
 
 use crate::informers::factory::FactoryCore;
-use informer_core::__private::controller::HoldReason;
 use informer_core::Key;
+use informer_operator::__private::controller::HoldReason;
 
 /// The most undecodable objects that are returned for one controller.
 const MAX_UNDECODABLE: usize = 1_000;

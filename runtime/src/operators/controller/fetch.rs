@@ -20,9 +20,9 @@ use crate::operators::controller::Context;
 use crate::operators::reconcile::read_source::{Fetched, FetchedCopy, Json, ReadSource, Stamp};
 use crate::operators::reconcile::response::{Header, decode};
 use crate::operators::reconcile::{Pending, SendRequest};
-use informer_core::__private::controller::Query;
 use informer_core::__private::decode::decode_json;
 use informer_core::{DynamicObject, Key, Obj, Object, Resource, Version};
+use informer_operator::__private::controller::Query;
 
 enum Lookup {
     /// The current copy, or `None` if the object does not exist.

@@ -2,8 +2,8 @@
 
 use super::running::ControllerCore;
 use crate::base::sync::atomic::Ordering;
-use informer_core::__private::reconcile::UnhealthyGroup;
 use informer_core::time::Duration;
+use informer_operator::__private::reconcile::UnhealthyGroup;
 
 /// The problems of one controller's keys at the time of a scrape.
 #[derive(Default)]

@@ -6,10 +6,10 @@ use crate::base::sync::Arc;
 use crate::informers::factory::FactoryCore;
 use crate::informers::informer::AnyCache;
 use crate::operators::reconcile::state::OperatorState;
-use informer_core::__private::needs::{ControllerUse, KindUse, Needs, StatusUse, Usage};
-use informer_core::__private::reconcile::PODS;
-use informer_core::operator::Need;
 use informer_core::selector::Shard;
+use informer_operator::__private::needs::{ControllerUse, KindUse, Needs, StatusUse, Usage};
+use informer_operator::__private::reconcile::PODS;
+use informer_operator::Need;
 use std::collections::BTreeSet;
 
 /// What a controller's builder knew about its needs, beyond its sources and its `OperatorState`.

@@ -14,9 +14,9 @@ use crate::base::sync::atomic::Ordering;
 use crate::base::sync::{Arc, Weak};
 use crate::client::api::{WriteOutcome, WriteTarget, Written};
 use crate::informers::informer::{AnyCache, ChangeListener, Ending, Round};
-use informer_core::__private::controller::ExpectedEvent;
 use informer_core::selector::{FieldSelector, LabelSelector};
 use informer_core::{Key, Uid, Version};
+use informer_operator::__private::controller::ExpectedEvent;
 
 /// The caches of a controller's sources.
 pub(super) struct Sources {

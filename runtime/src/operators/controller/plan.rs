@@ -7,13 +7,14 @@ use super::unsynced::missing_kind_code;
 use crate::base::sync::Arc;
 use crate::informers::informer::{AnyCache, InformerHandle};
 use crate::operators::plan::{PlanEntry, PlanLog};
-use informer_core::__private::controller::{HoldReason, describe_failure};
-use informer_core::__private::plan::ObjectName;
+use informer_core::__private::controller::describe_failure;
 use informer_core::controller::Verdict;
 use informer_core::object::Meta;
 use informer_core::queue::Priority;
 use informer_core::store::Lookup;
 use informer_core::{Key, Object};
+use informer_operator::__private::controller::HoldReason;
+use informer_operator::__private::plan::ObjectName;
 use std::collections::BTreeSet;
 
 impl ControllerCore {

@@ -11,14 +11,15 @@ use crate::operators::controller::scope::record_failure;
 use crate::operators::controller::source::{self, Attached};
 use crate::operators::controller::source_context::SourceContext;
 use crate::operators::reconcile::read_source::ReadSource;
-use informer_core::__private::controller::{Query, index_values};
 use informer_core::__private::decode::{guessed_values, guessed_values_of_change, secret_values};
+use informer_core::__private::store::index_values;
 use informer_core::listener::{Cause, Notification};
 use informer_core::lister::Objects;
 use informer_core::queue::Priority;
 use informer_core::selector::LabelSelector;
 use informer_core::store::{IndexValue, Lookup, Store, Undecodable};
 use informer_core::{Key, Obj, Object};
+use informer_operator::__private::controller::Query;
 
 impl<T> Context<T> {
     /// Returns a related object, and reconciles this key again when that object is created, changed or deleted.

@@ -23,13 +23,14 @@ use crate::operators::reconcile::run::{ActiveRun, AnyParent, Membership};
 use crate::operators::reconcile::session::Session;
 use crate::operators::reconcile::state::OperatorState;
 use informer_core::__private::decode::{Misfits, Variants, approximate_parent, decode_parent};
-use informer_core::__private::reconcile::{
+use informer_core::controller::{Outcome, Overdue, ReconcileError, Verdict};
+use informer_core::store::Lookup;
+use informer_core::{DynamicObject, Key, Obj, Object, Resource};
+use informer_operator::__private::reconcile::{
     Begin, Begun, Cached, Caches, Conclude, FollowUp, Function, Sweep, WarnOfMisfit, WriteReport, dynamic,
     has_foreign_ready, has_own_status, is_of_other_installation,
 };
-use informer_core::controller::{End, Outcome, Overdue, ReconcileError, Verdict};
-use informer_core::store::Lookup;
-use informer_core::{DynamicObject, Key, Obj, Object, Resource};
+use informer_operator::End;
 use serde::Serialize;
 use std::pin::Pin;
 

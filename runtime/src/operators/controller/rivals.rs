@@ -5,8 +5,8 @@ use crate::informers::factory::FactoryCore;
 use crate::informers::informer::AnyCache;
 use crate::informers::informer::demand::Demand;
 use crate::operators::reconcile::state::OperatorState;
-use informer_core::__private::reconcile::Writer;
 use informer_core::Resource;
+use informer_operator::__private::reconcile::Writer;
 
 /// A controller with a `Reconciler` and a field manager.
 pub(crate) struct Contender {

@@ -15,17 +15,16 @@ use super::trigger::Trigger;
 use crate::base::clock::system_wall_clock;
 use crate::operators::controller::ControllerCore;
 use crate::operators::reconcile::fleet::Fleet;
-use informer_core::__private::reconcile::FleetCache;
-use informer_core::__private::rollout::ROLLOUT_ANNOTATION;
 use informer_core::listener::Notification;
 use informer_core::object::Meta;
 use informer_core::queue::Priority;
-use informer_core::{Key, Object};
 #[cfg(feature = "metrics")]
-use {
-    informer_core::__private::rollout::{ParentCache, RolloutPhase, RolloutState},
-    informer_core::time::Duration,
-};
+use informer_core::time::Duration;
+use informer_core::{Key, Object};
+use informer_operator::__private::reconcile::FleetCache;
+use informer_operator::__private::rollout::ROLLOUT_ANNOTATION;
+#[cfg(feature = "metrics")]
+use informer_operator::__private::rollout::{ParentCache, RolloutPhase, RolloutState};
 
 /// A rollout's progress, for metrics and the status page.
 #[cfg(feature = "metrics")]

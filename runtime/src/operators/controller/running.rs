@@ -31,15 +31,15 @@ use crate::informers::informer::AnyCache;
 use crate::informers::workqueue::RateLimiter;
 use crate::operators::plan::PlanLog;
 use crate::operators::reconcile::host::Host;
-use informer_core::__private::controller::{
-    Backoff, Conditions, HoldReason, ParentUpdate, StatusChange, StatusLoop, cancel_delay, enqueue_after,
-    follow_up_after, next_timer,
-};
+use informer_core::__private::controller::{cancel_delay, enqueue_after, follow_up_after, next_timer};
 use informer_core::Key;
 use informer_core::controller::{Counts, Finished, Run, Verdict};
 use informer_core::queue::Priority;
 use informer_core::selector::Shard;
 use informer_core::time::{Duration, Time};
+use informer_operator::__private::controller::{
+    Backoff, Conditions, HoldReason, ParentUpdate, StatusChange, StatusLoop,
+};
 use std::any::Any;
 use std::collections::BTreeSet;
 use std::time::Instant;

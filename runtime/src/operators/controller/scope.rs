@@ -22,9 +22,10 @@ use crate::client::api::{RequestReport, RequestScope, WriteCallback, WriteOutcom
 use crate::informers::informer::Status;
 use crate::operators::reconcile::run::RunState;
 use crate::operators::reconcile::state::OperatorState;
-use informer_core::__private::controller::{HoldReason, ParentWrite, message_mut};
+use informer_core::__private::controller::message_mut;
 use informer_core::controller::Verdict;
 use informer_core::{Key, KeyRef, Resource};
+use informer_operator::__private::controller::{HoldReason, ParentWrite};
 use std::any::Any;
 use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::time::Duration;

@@ -24,13 +24,13 @@ use crate::base::observe::panics::PanicSite;
 use crate::base::sync::{Arc, Mutex};
 use crate::informers::handler::{HandlerLoop, HandlerOptions, NonBlocking, Registration};
 use crate::informers::informer::{AnyCache, ForAdapters, InformerHandle};
-use informer_core::__private::controller::Dependencies;
-use informer_core::__private::readiness::differs_only_in_status;
 use informer_core::controller::{Keys, Mapper, Predicate, Vote, controller_of, itself, owners_of};
 use informer_core::listener::{Cause, Notification};
 use informer_core::queue::Priority;
 use informer_core::store::QuarantineChange;
 use informer_core::{LossyObjectMeta, Object};
+use informer_operator::__private::controller::Dependencies;
+use informer_operator::__private::readiness::differs_only_in_status;
 use serde::Serialize;
 
 /// All must pass.

@@ -8,13 +8,13 @@ use crate::base::sync::{Arc, Mutex};
 use crate::informers::handler::{EVERY_COMMIT, OwnQueue};
 use crate::informers::informer::AnyCache;
 use crate::operators::reconcile::state::OperatorState;
-use informer_core::__private::controller::{Dependencies, ParentUpdate};
 use informer_core::__private::queue::is_unfinished;
 use informer_core::controller::Keys;
 use informer_core::listener::{Cause, Notification};
 use informer_core::object::Meta;
 use informer_core::queue::Priority;
 use informer_core::{Key, KeyRef, LossyObjectMeta, Object, Resource, Version};
+use informer_operator::__private::controller::{Dependencies, ParentUpdate};
 
 /// What the objects of a source are to the controller.
 #[derive(Clone)]

@@ -27,15 +27,15 @@ use crate::informers::informer::AnyCache;
 use crate::informers::informer::namespaces::NamespaceGuard;
 use crate::informers::workqueue::stats::Durations;
 use crate::operators::reconcile::state::OperatorState;
-use informer_core::__private::controller::{
-    Admission, Concurrency, Conditions, EarlyRuns, Echoes, HoldReason, KeyEvent, StatusLoop, forget_key, next_timer,
-    pending_follow_ups, retain_queued,
-};
+use informer_core::__private::controller::{forget_key, next_timer, pending_follow_ups, retain_queued};
 use informer_core::Key;
 use informer_core::controller::{Controller, Finished, Run, Verdict};
 use informer_core::queue::Priority;
 use informer_core::store::{BadItem, UnknownCause};
 use informer_core::time::{Duration, Time};
+use informer_operator::__private::controller::{
+    Admission, Concurrency, Conditions, EarlyRuns, Echoes, HoldReason, KeyEvent, StatusLoop,
+};
 use std::mem;
 
 /// A running reconcile is logged after this long, and again each time its age has doubled.

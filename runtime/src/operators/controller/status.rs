@@ -5,9 +5,9 @@ use super::trigger::Trigger;
 use crate::base::error::Lagging;
 use crate::base::sync::Arc;
 use crate::informers::factory::{Dependents, FactoryCore};
-use informer_core::__private::controller::HoldReason;
 use informer_core::Key;
 use informer_core::controller::Counts;
+use informer_operator::__private::controller::HoldReason;
 use std::any::Any;
 use std::time::Duration;
 

@@ -9,10 +9,10 @@ use crate::base::observe::{ElectionEvent, Observed, Observer, notify_observer};
 use crate::base::sync::{Arc, Mutex, Signal};
 use crate::informers::factory::FactoryCore;
 use crate::informers::informer::InformerSpec;
-use informer_core::leader::{Election, End, Input, Output, Response};
 use informer_core::listener::Notification;
 use informer_core::selector::FieldSelector;
 use informer_core::{DynamicObject, Key};
+use informer_operator::leader::{Election, End, Input, Output, Response};
 use serde_json::Value;
 use std::mem;
 use std::time::{Duration, Instant};
@@ -139,7 +139,7 @@ impl Elector {
     }
 
     /// Replaces the durations. The election must not be under way.
-    pub(crate) fn set_timing(&self, timing: informer_core::leader::Timing) {
+    pub(crate) fn set_timing(&self, timing: informer_operator::leader::Timing) {
         self.state.lock().election = Election::new(&self.identity, timing, random_seed());
     }
 

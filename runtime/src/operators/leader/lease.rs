@@ -1,11 +1,11 @@
 //! Converts between the election's records and the JSON of a Lease.
 
 use crate::client::api::micro_time;
-use informer_core::__private::leader::ListedLease;
 use informer_core::__private::parse::parse_timestamp;
-use informer_core::leader::{Record, Request};
 use informer_core::object::Metadata;
 use informer_core::{Key, Resource, Version};
+use informer_operator::__private::leader::ListedLease;
+use informer_operator::leader::{Record, Request};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Leader election over a Lease: its settings, and the driver of [`informer_core::leader`].
+//! Leader election over a Lease: its settings, and the driver of [`informer_operator::leader`].
 
 mod elector;
 pub(crate) mod host;

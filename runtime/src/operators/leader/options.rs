@@ -2,8 +2,8 @@
 
 use crate::base::clock::random_seed;
 use informer_core::Key;
-use informer_core::leader::{Timing, TimingError};
 use informer_core::selector::is_subdomain;
+use informer_operator::leader::{Timing, TimingError};
 use std::time::Duration;
 
 /// The Lease that the replicas of an operator compete for.

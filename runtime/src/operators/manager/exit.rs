@@ -2,8 +2,8 @@
 
 use crate::base::error::{Error, Lagging};
 use crate::operators::leader::Elector;
-use informer_core::leader::End;
 use informer_core::{Escaped, Key};
+use informer_operator::leader::End;
 use std::net::SocketAddr;
 use std::time::Duration;
 use std::{fmt, io};

@@ -10,7 +10,7 @@ use crate::base::sync::{Arc, Mutex, OnceLock};
 use crate::informers::factory::FactoryCore;
 use crate::operators::leader::Elector;
 use crate::operators::sharding::{ManagedFactory, ShardStatus};
-use informer_core::__private::needs::Needs;
+use informer_operator::__private::needs::Needs;
 use std::fmt;
 use std::net::SocketAddr;
 

@@ -11,8 +11,8 @@ pub(super) use inspection::{inspect, is_outage};
 use super::handle::ManagerShared;
 use crate::base::sync::atomic::Ordering;
 use crate::client::config::TokenSource;
-use informer_core::__private::needs::{KindUse, Needs};
-use informer_core::operator::Need;
+use informer_operator::__private::needs::{KindUse, Needs};
+use informer_operator::Need;
 use serde_json::Value;
 use std::collections::BTreeSet;
 

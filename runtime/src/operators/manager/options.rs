@@ -3,7 +3,7 @@
 use super::needs::StatedNeeds;
 use crate::informers::factory::FactoryOptions;
 use crate::operators::leader::LeaderElection;
-use informer_core::operator::Need;
+use informer_operator::Need;
 use serde::Serialize;
 use std::time::Duration;
 #[cfg(feature = "http-server")]

@@ -5,7 +5,7 @@ use crate::base::sync::Arc;
 use crate::client::api::RequestHook;
 use crate::informers::factory::FactoryOptions;
 use crate::informers::workqueue::stats::BUCKETS;
-use informer_core::leader::End;
+use informer_operator::leader::End;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::histogram::Histogram;

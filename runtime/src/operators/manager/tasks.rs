@@ -6,8 +6,8 @@ use crate::base::clock::Clock;
 use crate::base::guard;
 use crate::base::sync::{Arc, Mutex, Signal};
 use crate::operators::leader::host::Host;
-use informer_core::__private::leader::ABORT_TIMEOUT;
 use informer_core::Escaped;
+use informer_operator::__private::leader::ABORT_TIMEOUT;
 use std::mem;
 use std::time::{Duration, Instant};
 

@@ -2,8 +2,8 @@
 
 use crate::client::api::request::{ApiRequest, JSON};
 use crate::client::api::tracked_write::TargetPath;
-use informer_core::__private::plan::restore_preconditions;
 use informer_core::wire::Verb;
+use informer_operator::__private::plan::restore_preconditions;
 use percent_encoding::percent_decode_str;
 use serde_json::{Value, json};
 

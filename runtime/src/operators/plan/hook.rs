@@ -5,8 +5,8 @@ use super::planned_write::PlannedWrite;
 use crate::base::error::Error;
 use crate::client::api::ApiRequest;
 use crate::client::api::plan_hook::{Interception, PlanHook};
-use informer_core::__private::plan::{restrict_status, restrict_warning};
 use informer_core::wire::Status;
+use informer_operator::__private::plan::{restrict_status, restrict_warning};
 
 impl PlanHook for PlanEntry {
     fn intercept(&self, request: &ApiRequest) -> Result<Option<Interception>, Error> {

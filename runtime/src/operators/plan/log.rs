@@ -2,8 +2,8 @@
 
 use crate::base::sync::{Arc, Mutex, OnceLock};
 use crate::informers::factory::FactoryCore;
-use informer_core::__private::plan::{Effect, ObjectName, Planner};
-use informer_core::controller::Plan;
+use informer_operator::__private::plan::{Effect, ObjectName, Planner};
+use informer_operator::Plan;
 
 /// A plan that is being made.
 pub(crate) struct PlanLog(Mutex<Option<Planner>>);

@@ -10,7 +10,7 @@
 //! Each CRD has its own policy, which names no version. So installations share it as they share the CRD, and the
 //! manifests of a release that lacks some CRD leave its policy alone. The names are in `docs/stored-formats.md`.
 
-use informer_core::__private::needs::RELEASE_PREFIX;
+use informer_operator::__private::needs::RELEASE_PREFIX;
 use serde_json::{Value, json};
 
 /// With the value `true`, this annotation of a CRD allows its deletion.

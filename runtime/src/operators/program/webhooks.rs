@@ -5,7 +5,7 @@ use super::manifests::{ManifestOptions, account};
 use super::{Program, Watched};
 use crate::client::config::Config;
 use crate::operators::manager::task::BoxError;
-use informer_core::operator::Need;
+use informer_operator::Need;
 use serde_json::Value;
 use std::any::Any;
 use std::net::SocketAddr;

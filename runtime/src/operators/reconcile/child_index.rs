@@ -14,13 +14,13 @@
 
 use crate::base::error::Error;
 use crate::informers::informer::InformerHandle;
-use informer_core::__private::children::{
-    DistantChild, Parent, is_child_of, is_prunable_child_of, ownerless_index_value, shared_managers, unlocated_parent,
-};
-use informer_core::__private::reconcile::{Cached, KeyAndObject, Unwanted};
-use informer_core::__private::rollout::{is_restored_child_of, restored_index_query, restored_index_values};
 use informer_core::object::Meta;
 use informer_core::{DynamicObject, Key, LossyObjectMeta, Obj, Object};
+use informer_operator::__private::children::{
+    DistantChild, Parent, is_child_of, is_prunable_child_of, ownerless_index_value, shared_managers, unlocated_parent,
+};
+use informer_operator::__private::reconcile::{Cached, KeyAndObject, Unwanted};
+use informer_operator::__private::rollout::{is_restored_child_of, restored_index_query, restored_index_values};
 use serde::Serialize;
 use std::any::Any;
 use std::collections::BTreeSet;

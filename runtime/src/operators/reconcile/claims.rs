@@ -4,10 +4,10 @@ use super::read_source::{ReadSource, Stamp};
 use crate::base::sync::Arc;
 use crate::base::sync::atomic::Ordering;
 use crate::informers::informer::InformerHandle;
-use informer_core::__private::controller::Query;
-use informer_core::__private::reconcile::{CLAIMS, Claim, ClaimCache};
 use informer_core::object::DecodeError;
 use informer_core::{Key, LossyObjectMeta, Object, Resource};
+use informer_operator::__private::controller::Query;
+use informer_operator::__private::reconcile::{CLAIMS, Claim, ClaimCache};
 use serde::Deserialize;
 
 /// A claim without its metadata. It is `None` until it is bound.

@@ -2,9 +2,9 @@
 #![cfg_attr(not(feature = "http-server"), allow(dead_code))]
 
 use super::state::OperatorState;
-use informer_core::__private::reconcile::{ChildRecord, ParentMemory};
 use informer_core::Key;
 use informer_core::time::Time;
+use informer_operator::__private::reconcile::{ChildRecord, ParentMemory};
 
 /// The rows of one key's status page.
 #[derive(Default)]

@@ -1,9 +1,9 @@
 //! Carries an [`Error`] through the core's reconcile machine, and back.
 
 use crate::base::error::{Error, ErrorKind};
-use informer_core::__private::children::Refusal;
-use informer_core::__private::reconcile::{DriverError, ErrorClass, Failure};
 use informer_core::wire::Status;
+use informer_operator::__private::children::Refusal;
+use informer_operator::__private::reconcile::{DriverError, ErrorClass, Failure};
 use std::any::Any;
 
 #[doc(hidden)]

@@ -12,13 +12,13 @@ use crate::base::sync::{Arc, Mutex};
 use crate::informers::cache::lister::{Index, Lister};
 use crate::informers::informer::InformerHandle;
 use informer_core::__private::decode::{Misfits, decode_parent};
-use informer_core::__private::reconcile::{Cached, ChildCache, Failure, FleetCache};
-use informer_core::__private::rollout::{
-    Census, ParentCache, ROLLOUT_FIELDS, RolloutPhase, RolloutRules, RolloutState, Slots,
-};
 use informer_core::object::Meta;
 use informer_core::store::IndexError;
 use informer_core::{Key, Obj, Object, Resource, Version};
+use informer_operator::__private::reconcile::{Cached, ChildCache, Failure, FleetCache};
+use informer_operator::__private::rollout::{
+    Census, ParentCache, ROLLOUT_FIELDS, RolloutPhase, RolloutRules, RolloutState, Slots,
+};
 use serde::Serialize;
 use serde_json::Value;
 use std::collections::BTreeMap;

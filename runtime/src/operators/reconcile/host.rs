@@ -4,10 +4,10 @@ use crate::base::clock::system_wall_clock;
 use crate::base::error::Error;
 use crate::base::observe::Observed;
 use crate::client::api::Operation;
-use informer_core::__private::controller::StatusChange;
-use informer_core::__private::readiness::Clocks;
 use informer_core::Key;
 use informer_core::time::{Duration, Time};
+use informer_operator::__private::controller::StatusChange;
+use informer_operator::__private::readiness::Clocks;
 use std::pin::Pin;
 use std::task::{Poll, Waker};
 

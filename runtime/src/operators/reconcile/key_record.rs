@@ -2,10 +2,10 @@
 
 use super::run::ActiveRun;
 use crate::base::sync::{Arc, Mutex};
-use informer_core::__private::needs::Permission;
-use informer_core::__private::reconcile::ParentMemory;
 use informer_core::controller::{Finished, Verdict};
 use informer_core::time::{Duration, Time};
+use informer_operator::__private::needs::Permission;
+use informer_operator::__private::reconcile::ParentMemory;
 use std::collections::{BTreeSet, VecDeque};
 
 /// These two bound what the status page shows of one key.

@@ -6,10 +6,10 @@ use super::state::OperatorState;
 use crate::base::observe::{ChildAction, ChildChange, Observed};
 use crate::base::sync::atomic::Ordering;
 use crate::operators::plan::PlanEntry;
-use informer_core::__private::children::PlannedWrite;
-use informer_core::__private::plan::Effect;
-use informer_core::__private::reconcile::{ChildEffect, Notice};
 use informer_core::Escaped;
+use informer_operator::__private::children::PlannedWrite;
+use informer_operator::__private::plan::Effect;
+use informer_operator::__private::reconcile::{ChildEffect, Notice};
 
 pub(super) fn report(notice: Notice, host: &dyn Host, state: &OperatorState, run: &RunState) {
     let controller = host.name();

@@ -3,7 +3,7 @@
 use crate::base::clock::Clock;
 use crate::base::sync::{Arc, Mutex};
 use crate::informers::factory::FactoryCore;
-use informer_core::__private::reconcile::{EventTicket, EventTurns, Pace, Permit, SharedPace};
+use informer_operator::__private::reconcile::{EventTicket, EventTurns, Pace, Permit, SharedPace};
 use std::collections::BTreeMap;
 use std::time::Duration;
 

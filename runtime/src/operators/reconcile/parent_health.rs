@@ -7,9 +7,9 @@ use super::run::Membership;
 use crate::base::clock::system_wall_clock;
 use crate::base::guard::{self, CatchDropPanic};
 use crate::base::sync::Mutex;
-use informer_core::__private::reconcile::{Cached, FalseCondition, Rules, UnhealthyGroup, UnhealthyParents};
 use informer_core::object::Meta;
 use informer_core::{Key, Obj, Object};
+use informer_operator::__private::reconcile::{Cached, FalseCondition, Rules, UnhealthyGroup, UnhealthyParents};
 use serde::Serialize;
 use std::any::Any;
 

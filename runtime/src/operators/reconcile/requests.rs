@@ -11,14 +11,14 @@ use crate::client::api::adapter::Verbs;
 use crate::client::api::event::{Event, Reporter};
 use crate::client::api::finalizer::FinalizerEdit;
 use crate::client::api::{DeleteOptions, FieldValidation, ListOptions, Operation, PatchType, PropagationPolicy};
-use informer_core::__private::children::{
-    ApplyRequest, Deletion, Dependents, NAMESPACES, Parent, PatchFormat, Purpose,
-};
-use informer_core::__private::reconcile::{PODS, Request};
-use informer_core::__private::rollout::CREATION_NOTE;
-use informer_core::__private::status::status_manager;
 use informer_core::wire::Verb;
 use informer_core::{DynamicObject, Escaped, Key, Resource};
+use informer_operator::__private::children::{
+    ApplyRequest, Deletion, Dependents, NAMESPACES, Parent, PatchFormat, Purpose,
+};
+use informer_operator::__private::reconcile::{PODS, Request};
+use informer_operator::__private::rollout::CREATION_NOTE;
+use informer_operator::__private::status::status_manager;
 use serde::Deserialize;
 use serde_json::Value;
 

@@ -5,10 +5,10 @@ use crate::base::observe::ChildChange;
 use crate::base::sync::atomic::{AtomicBool, Ordering};
 use crate::base::sync::{Arc, Mutex};
 use crate::operators::plan::PlanEntry;
-use informer_core::__private::children::Parent;
-use informer_core::__private::reconcile::{Cached, Caches, Reconcile, Traffic};
 use informer_core::object::OwnerError;
 use informer_core::{Key, Obj, Object, Resource, Version};
+use informer_operator::__private::children::Parent;
+use informer_operator::__private::reconcile::{Cached, Caches, Reconcile, Traffic};
 use serde::Serialize;
 
 /// One reconcile. A context can keep it after it has ended.

@@ -10,9 +10,11 @@ use super::run::{ActiveRun, Describe, RunState};
 use super::state::OperatorState;
 use crate::base::error::Error;
 use crate::base::sync::Arc;
-use informer_core::__private::children::{Parent, is_shared, secret_json};
-use informer_core::__private::reconcile::{ApplyChild, Failure, Machine, Procedure, ShareFields, Step, StepContext};
-use informer_core::operator::Child;
+use informer_operator::__private::children::{Parent, is_shared, secret_json};
+use informer_operator::__private::reconcile::{
+    ApplyChild, Failure, Machine, Procedure, ShareFields, Step, StepContext,
+};
+use informer_operator::Child;
 
 /// One call about the children or the status of a parent.
 pub(crate) struct Session {

@@ -12,16 +12,16 @@ use crate::base::error::Error;
 use crate::base::sync::atomic::{AtomicU64, Ordering};
 use crate::base::sync::{Arc, Mutex, OnceLock, Weak};
 use crate::informers::informer::AnyCache;
-use informer_core::__private::children::{DistantChild, distant_index_value};
-use informer_core::__private::controller::{Dependencies, Query};
-use informer_core::__private::needs::Permission;
-use informer_core::__private::readiness::ReadinessRule;
-use informer_core::__private::reconcile::{
-    Caches, ChildCache, ChildRef, ClaimCache, FleetCache, Limitation, ParentMemory, Rules, SharedPace,
-};
 use informer_core::controller::{Finished, Verdict};
 use informer_core::object::Meta;
 use informer_core::{Key, Resource};
+use informer_operator::__private::children::{DistantChild, distant_index_value};
+use informer_operator::__private::controller::{Dependencies, Query};
+use informer_operator::__private::needs::Permission;
+use informer_operator::__private::readiness::ReadinessRule;
+use informer_operator::__private::reconcile::{
+    Caches, ChildCache, ChildRef, ClaimCache, FleetCache, Limitation, ParentMemory, Rules, SharedPace,
+};
 use std::any::Any;
 use std::collections::{BTreeSet, HashMap};
 

@@ -12,10 +12,10 @@
 
 use super::host::Host;
 use crate::base::sync::{Arc, Mutex, Weak};
-use informer_core::__private::readiness::{Judge, ReadinessMemory, ReadinessRule};
-use informer_core::__private::reconcile::{ChildState, Failure};
 use informer_core::Resource;
-use informer_core::controller::Readiness;
+use informer_operator::__private::readiness::{Judge, ReadinessMemory, ReadinessRule};
+use informer_operator::__private::reconcile::{ChildState, Failure};
+use informer_operator::Readiness;
 use std::sync::OnceLock;
 
 pub(super) const ONLY_METADATA: &str = "its informer caches only metadata; pass `manages` an informer of whole objects";

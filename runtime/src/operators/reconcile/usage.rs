@@ -1,7 +1,7 @@
 //! Collects what a controller's parents show about its permissions, for the manager's check.
 
 use super::state::OperatorState;
-use informer_core::__private::needs::Usage;
+use informer_operator::__private::needs::Usage;
 use std::collections::BTreeSet;
 
 pub(crate) fn add_usage(state: &OperatorState, usage: &mut Usage) {

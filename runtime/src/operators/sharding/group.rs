@@ -29,13 +29,13 @@ use crate::informers::factory::{FactoryCore, FactoryOptions};
 use crate::informers::informer::shard_setup::ShardSetup;
 use crate::operators::controller::SyncLimits;
 use crate::operators::leader::Elector;
-use informer_core::__private::leader::is_alone;
-use informer_core::__private::needs::Needs;
-use informer_core::__private::sharding::Assignment;
-use informer_core::leader::Input;
 use informer_core::selector::{LabelSelector, Shard, ShardBy};
 use informer_core::time::{Duration, Time};
 use informer_core::{Escaped, Key, Resource};
+use informer_operator::__private::leader::is_alone;
+use informer_operator::__private::needs::Needs;
+use informer_operator::__private::sharding::Assignment;
+use informer_operator::leader::Input;
 use std::collections::BTreeMap;
 use std::mem;
 

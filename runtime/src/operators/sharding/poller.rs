@@ -10,12 +10,12 @@ use crate::client::api::{ListOptions, ObjectList};
 use crate::informers::factory::FactoryCore;
 use crate::operators::leader::Lease;
 use crate::operators::leader::host::Host;
-use informer_core::__private::leader::list_failed;
-use informer_core::__private::sharding::Assignment;
-use informer_core::leader::Timing;
 use informer_core::selector::LabelSelector;
 use informer_core::time::Time;
 use informer_core::{DynamicObject, Key};
+use informer_operator::__private::leader::list_failed;
+use informer_operator::__private::sharding::Assignment;
+use informer_operator::leader::Timing;
 use std::time::{Duration, Instant};
 
 /// Every Lease of a sharded controller has this label, with the name from `Sharding::new`.

@@ -26,10 +26,10 @@ use crate::informers::informer::Round;
 use crate::informers::informer::shard_setup::ShardSetup;
 use crate::operators::controller::{Barrier, SyncLimits};
 use crate::operators::leader::Elector;
-use informer_core::__private::leader::{Activity, Holder, Term, TermAction, TermState};
-use informer_core::leader::Input;
 use informer_core::selector::Shard;
 use informer_core::time::{Duration, Time};
+use informer_operator::__private::leader::{Activity, Holder, Term, TermAction, TermState};
+use informer_operator::leader::Input;
 
 pub(crate) enum ShardFailure {
     /// The shard's informer has died, or it or another source did not sync.

@@ -163,7 +163,7 @@ fn slow_published_crds_give_no_false_alarm() {
         let printed = manifests(&operator, &in_namespace("default"));
         let printed = printed.split("\n---\n").next().unwrap();
         let mut marked = definition.clone();
-        informer_core::__private::needs::mark_release(&mut marked, "published", "1");
+        informer_operator::__private::needs::mark_release(&mut marked, "published", "1");
         assert!(
             stored_spec(printed) == stored_spec(&marked.to_string()),
             "printing has changed {}",

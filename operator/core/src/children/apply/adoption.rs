@@ -3,9 +3,9 @@
 
 use super::state::AdoptionState;
 use super::{Apply, ApplyEvent, ApplyFailure, ApplyRequest, ApplyStep, Setting, State};
-use crate::operator::children::former_parent::FormerParent;
-use crate::operator::children::refusal::Refusal;
-use crate::operator::view::{metadata, type_of};
+use crate::children::former_parent::FormerParent;
+use crate::children::refusal::Refusal;
+use crate::view::{metadata, type_of};
 use alloc::format;
 use alloc::string::String;
 use serde_json::Value;

@@ -6,9 +6,9 @@
 
 use super::history::Creation;
 use super::{Apply, ApplyEvent, ApplyFailure, ApplyMode, ApplyRequest, ApplyStep, Setting, State};
-use crate::operator::children::note::{Note, Notes};
-use crate::operator::ready_notes::ReadyNotes;
-use crate::operator::view::metadata;
+use crate::children::note::{Note, Notes};
+use crate::ready_notes::ReadyNotes;
+use crate::view::metadata;
 use serde_json::Value;
 
 impl Apply<'_> {

@@ -3,16 +3,16 @@
 
 use super::state::AdoptionState;
 use super::{Apply, ApplyEvent, ApplyFailure, ApplyMode, ApplyRequest, ApplyStep, PatchFormat, State};
-use crate::object::{UidRef, Version};
-use crate::operator::children::inherited::InheritedKey;
-use crate::operator::children::marker::content_hash;
-use crate::operator::children::relation::Relation;
-use crate::operator::children::render::Baseline;
-use crate::operator::children::repair::has_contents;
-use crate::operator::children::step::{ChildStep, Facts, Stored};
-use crate::operator::view::metadata;
-use crate::time::Duration;
+use crate::children::inherited::InheritedKey;
+use crate::children::marker::content_hash;
+use crate::children::relation::Relation;
+use crate::children::render::Baseline;
+use crate::children::repair::has_contents;
+use crate::children::step::{ChildStep, Facts, Stored};
+use crate::view::metadata;
 use alloc::format;
+use informer_core::object::{UidRef, Version};
+use informer_core::time::Duration;
 use serde_json::Value;
 
 /// Enough for an adoption, a repair or recreation, the reads that they need, and four conflicts.

@@ -12,19 +12,19 @@
 use super::state::{DiagnosisState, OpenDiagnosis, RefusedApply};
 use super::{Apply, ApplyEvent, ApplyFailure, ApplyMode, ApplyRequest, ApplyStep, PatchFormat, Purpose};
 use super::{State, Writes};
-use crate::operator::api_versions::migration_patch;
-use crate::operator::children::annotations::Schema;
-use crate::operator::children::escalation::escalation_advice;
-use crate::operator::children::immutable::ImmutableField;
-use crate::operator::children::memory::{CachedDiagnosis, DiagnosisKey};
-use crate::operator::children::refusal::Refusal;
-use crate::operator::children::repair::{Diagnoser, Diagnosis, DiagnosisStep, Repair, Subject};
-use crate::operator::children::step::Stored;
-use crate::operator::view::metadata;
-use crate::time::Duration;
+use crate::api_versions::migration_patch;
+use crate::children::annotations::Schema;
+use crate::children::escalation::escalation_advice;
+use crate::children::immutable::ImmutableField;
+use crate::children::memory::{CachedDiagnosis, DiagnosisKey};
+use crate::children::refusal::Refusal;
+use crate::children::repair::{Diagnoser, Diagnosis, DiagnosisStep, Repair, Subject};
+use crate::children::step::Stored;
+use crate::view::metadata;
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::string::{String, ToString};
+use informer_core::time::Duration;
 use serde_json::Value;
 
 /// A diagnosis is repeated after this time, because it also depends on admission.

@@ -10,16 +10,16 @@
 //! | Irreplaceable data has existed | `Created` | [`Past`], and the parent's status | It is reported as lost. |
 
 use super::io::Setting;
-use crate::object::Version;
-use crate::operator::children::created::Past;
-use crate::operator::children::desired::Desired;
-use crate::operator::children::memory::{ChildMemory, Success};
-use crate::operator::children::note::{Carried, Note};
-use crate::operator::children::parent::Parent;
-use crate::operator::children::retention::has_irreplaceable_data;
-use crate::operator::json::hash;
-use crate::operator::view::WorkloadView;
+use crate::children::created::Past;
+use crate::children::desired::Desired;
+use crate::children::memory::{ChildMemory, Success};
+use crate::children::note::{Carried, Note};
+use crate::children::parent::Parent;
+use crate::children::retention::has_irreplaceable_data;
+use crate::json::hash;
+use crate::view::WorkloadView;
 use alloc::boxed::Box;
+use informer_core::object::Version;
 use serde_json::Value;
 
 pub(super) struct ChildHistory<'a> {

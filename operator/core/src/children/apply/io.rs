@@ -1,16 +1,16 @@
 //! The inputs and outputs of [`Apply`](super::Apply).
 
-use crate::object::{Resource, UidRef, VersionRef};
-use crate::operator::children::child::Dependents;
-use crate::operator::children::created::Past;
-use crate::operator::children::deletion::Deletion;
-use crate::operator::children::former_parent::FormerParent;
-use crate::operator::children::immutable::ImmutableField;
-use crate::operator::children::parent::Parent;
-use crate::operator::children::refusal::Refusal;
-use crate::time::Duration;
+use crate::children::child::Dependents;
+use crate::children::created::Past;
+use crate::children::deletion::Deletion;
+use crate::children::former_parent::FormerParent;
+use crate::children::immutable::ImmutableField;
+use crate::children::parent::Parent;
+use crate::children::refusal::Refusal;
 use alloc::string::String;
 use alloc::vec::Vec;
+use informer_core::object::{Resource, UidRef, VersionRef};
+use informer_core::time::Duration;
 use serde_json::Value;
 
 /// Where a child is applied.

@@ -21,11 +21,11 @@
 use super::history::SuccessNote;
 use super::state::JobState;
 use super::{Apply, ApplyFailure, ApplyMode, ApplyRequest, ApplyStep, ChildObject, PatchFormat, Purpose, State};
-use crate::operator::children::marker::{Marker, content_hash};
-use crate::operator::children::note::{Note, Notes};
-use crate::operator::children::refusal::Refusal;
-use crate::operator::children::relation::Relation;
-use crate::operator::view::{conditions, metadata};
+use crate::children::marker::{Marker, content_hash};
+use crate::children::note::{Note, Notes};
+use crate::children::refusal::Refusal;
+use crate::children::relation::Relation;
+use crate::view::{conditions, metadata};
 use serde_json::{Value, json};
 
 impl Apply<'_> {

@@ -45,11 +45,11 @@ use super::refusal::Refusal;
 use super::render::Baseline;
 use super::rival::Rival;
 use super::step::Stored;
-use crate::object::number::parse_value;
-use crate::time::Time;
 use alloc::string::String;
 use alloc::vec::Vec;
 use history::ChildHistory;
+use informer_core::__private::number::parse_value;
+use informer_core::time::Time;
 use serde_json::Value;
 use state::{RefusedApply, State};
 

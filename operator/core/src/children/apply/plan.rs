@@ -6,12 +6,12 @@
 use super::state::{PlanState, RefusedApply};
 use super::{Apply, ApplyEvent, ApplyRequest, ApplyStep, ChildObject, PatchFormat, PlannedWrite, Purpose};
 use super::{ApplyFailure, State, Writes};
-use crate::operator::children::child::Dependents;
-use crate::operator::children::refusal::Refusal;
-use crate::operator::children::repair::{applied, editable, renamed};
-use crate::operator::children::step::{Stored, guarded};
-use crate::operator::json::{difference, items, merge, text};
-use crate::operator::plan::mark_changed;
+use crate::children::child::Dependents;
+use crate::children::refusal::Refusal;
+use crate::children::repair::{applied, editable, renamed};
+use crate::children::step::{Stored, guarded};
+use crate::json::{difference, items, merge, text};
+use crate::plan::mark_changed;
 use serde_json::Value;
 
 impl Apply<'_> {

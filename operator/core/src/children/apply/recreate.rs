@@ -9,11 +9,11 @@
 use super::history::SuccessNote;
 use super::state::{PlanState, RecreateState};
 use super::{Apply, ApplyEvent, ApplyFailure, ApplyMode, ApplyRequest, ApplyStep, State};
-use crate::operator::children::child::Dependents;
-use crate::operator::children::deletion::{Deletion, Proof, ValidReplacement};
-use crate::operator::children::refusal::Refusal;
-use crate::operator::children::repair::ImmutableChange;
-use crate::operator::children::selector::{adds_claim, stranded_pods};
+use crate::children::child::Dependents;
+use crate::children::deletion::{Deletion, Proof, ValidReplacement};
+use crate::children::refusal::Refusal;
+use crate::children::repair::ImmutableChange;
+use crate::children::selector::{adds_claim, stranded_pods};
 use serde_json::Value;
 
 impl Apply<'_> {

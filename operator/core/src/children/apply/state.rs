@@ -1,13 +1,13 @@
 //! [`State`]: the response that a call awaits. Each group of states has the file of its name, which handles them.
 
 use super::io::Applied;
-use crate::operator::children::child::Dependents;
-use crate::operator::children::deletion::{Deletion, Proof};
-use crate::operator::children::memory::DiagnosisKey;
-use crate::operator::children::note::Note;
-use crate::operator::children::refusal::Refusal;
-use crate::operator::children::repair::{Additions, Diagnoser, ImmutableChange, Repair};
-use crate::operator::children::rival::Rival;
+use crate::children::child::Dependents;
+use crate::children::deletion::{Deletion, Proof};
+use crate::children::memory::DiagnosisKey;
+use crate::children::note::Note;
+use crate::children::refusal::Refusal;
+use crate::children::repair::{Additions, Diagnoser, ImmutableChange, Repair};
+use crate::children::rival::Rival;
 use alloc::boxed::Box;
 use alloc::string::String;
 use serde_json::Value;

@@ -7,12 +7,12 @@
 use super::state::UnchangedState;
 use super::write::Revision;
 use super::{Apply, ApplyMode, ApplyRequest, ApplyStep, PatchFormat, Purpose, State};
-use crate::operator::children::marker::FIELDS_ANNOTATION;
-use crate::operator::children::refusal::Refusal;
-use crate::operator::children::repair::editable;
-use crate::operator::children::step::{Stored, guarded};
-use crate::operator::json::managed_fields;
-use crate::operator::view::metadata;
+use crate::children::marker::FIELDS_ANNOTATION;
+use crate::children::refusal::Refusal;
+use crate::children::repair::editable;
+use crate::children::step::{Stored, guarded};
+use crate::json::managed_fields;
+use crate::view::metadata;
 use serde_json::{Value, json};
 
 impl Apply<'_> {

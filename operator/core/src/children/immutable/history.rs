@@ -21,10 +21,10 @@
 
 use super::value_hashes::ValueHashes;
 use super::{Basis, ImmutableField, Pointer, table};
-use crate::operator::children::desired::Desired;
-use crate::operator::children::marker::{FIELDS_ANNOTATION, content_hash};
-use crate::operator::json::hash;
-use crate::operator::view::{metadata, type_of};
+use crate::children::desired::Desired;
+use crate::children::marker::{FIELDS_ANNOTATION, content_hash};
+use crate::json::hash;
+use crate::view::{metadata, type_of};
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -33,7 +33,7 @@ use serde_json::{Value, json};
 
 /// How the desired value of a field compares with the one that was last applied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::operator::children) enum History {
+pub(in crate::children) enum History {
     Unchanged,
     Changed,
     /// The annotation does not show it.
@@ -45,33 +45,28 @@ type Hashes = BTreeMap<String, String>;
 
 impl Desired {
     /// The immutable fields of this child, given those in the `schema` of its kind.
-    pub(in crate::operator::children) fn immutable_fields(&self, schema: &[ImmutableField]) -> Vec<ImmutableField> {
+    pub(in crate::children) fn immutable_fields(&self, schema: &[ImmutableField]) -> Vec<ImmutableField> {
         let built_in = table::rows(type_of(self.body()).group(), type_of(self.body()).kind())
             .map(|row| ImmutableField { pointer: Pointer::new(row.pointer), basis: Basis::Table(row) });
         built_in.chain(schema.iter().chain(&self.named_fields).cloned()).collect()
     }
 
     /// The annotation that records the desired values of these fields.
-    pub(in crate::operator::children) fn fields_record(&self, fields: &[ImmutableField]) -> String {
+    pub(in crate::children) fn fields_record(&self, fields: &[ImmutableField]) -> String {
         let recorded = fields.iter().filter(|field| self.may_record(field));
         let hashes: Hashes = recorded.map(|field| (field.pointer.to_string(), self.hash_of(field))).collect();
         format!("1 {:016x} {}", content_hash(self.stated()).unwrap_or_default(), json!(hashes))
     }
 
     /// True if `live` has a record of each of these fields.
-    pub(in crate::operator::children) fn is_recorded_in(&self, live: &Value, fields: &[ImmutableField]) -> bool {
+    pub(in crate::children) fn is_recorded_in(&self, live: &Value, fields: &[ImmutableField]) -> bool {
         let mut recorded = fields.iter().filter(|field| self.may_record(field));
         field_hashes(live).is_some_and(|hashes| recorded.all(|field| hashes.contains_key(&field.pointer.to_string())))
     }
 
     /// Compares our value of `field` with the one that was last applied to `live`. `was_applied` is true if this
     /// process has applied exactly this child to it.
-    pub(in crate::operator::children) fn history(
-        &self,
-        field: &ImmutableField,
-        live: &Value,
-        was_applied: bool,
-    ) -> History {
+    pub(in crate::children) fn history(&self, field: &ImmutableField, live: &Value, was_applied: bool) -> History {
         if was_applied {
             return History::Unchanged;
         }
@@ -91,7 +86,7 @@ impl Desired {
 
     /// True if our change of a field is a reason why a new object differs from `live`. `created` is what the server
     /// makes of the new object, unless it refuses that.
-    pub(in crate::operator::children) fn has_effective_change(
+    pub(in crate::children) fn has_effective_change(
         &self,
         field: &ImmutableField,
         live: &Value,

@@ -1,6 +1,6 @@
 //! [`Pointer`]: a JSON pointer in which a list item is selected by its `name`, and all items or members by `*`.
 
-use crate::operator::json::{items, members, pointer_segment, remove};
+use crate::json::{items, members, pointer_segment, remove};
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt;
@@ -10,15 +10,15 @@ const ALL: &str = "*";
 
 /// The unescaped segments of a pointer.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(in crate::operator::children) struct Pointer(pub(in crate::operator::children) Vec<String>);
+pub(in crate::children) struct Pointer(pub(in crate::children) Vec<String>);
 
 impl Pointer {
-    pub(in crate::operator::children) fn new(text: &str) -> Self {
+    pub(in crate::children) fn new(text: &str) -> Self {
         let segments = text.strip_prefix('/').unwrap_or_default().split('/');
         Pointer(segments.map(|segment| segment.replace("~1", "/").replace("~0", "~")).collect())
     }
 
-    pub(in crate::operator::children) fn is_well_formed(&self) -> bool {
+    pub(in crate::children) fn is_well_formed(&self) -> bool {
         !self.0.iter().any(String::is_empty)
     }
 
@@ -31,18 +31,18 @@ impl Pointer {
     }
 
     /// The rest of `path`, if that leads to this field or into it.
-    pub(in crate::operator::children) fn strip_from<'a, 'b>(&self, path: &'a [&'b str]) -> Option<&'a [&'b str]> {
+    pub(in crate::children) fn strip_from<'a, 'b>(&self, path: &'a [&'b str]) -> Option<&'a [&'b str]> {
         let (start, rest) = path.split_at_checked(self.0.len())?;
         self.0.iter().zip(start).all(|(segment, name)| segment == ALL || segment == name).then_some(rest)
     }
 
     /// True if `path` leads to this field or to a value around it.
-    pub(in crate::operator::children) fn is_within(&self, path: &[&str]) -> bool {
+    pub(in crate::children) fn is_within(&self, path: &[&str]) -> bool {
         path.len() <= self.0.len() && self.0.iter().zip(path).all(|(segment, name)| segment == ALL || segment == name)
     }
 
     /// The selected value, with a list or a map for each `*`. Null if there is none.
-    pub(in crate::operator::children) fn select(&self, object: &Value) -> Value {
+    pub(in crate::children) fn select(&self, object: &Value) -> Value {
         select(object, &self.0)
     }
 
@@ -52,7 +52,7 @@ impl Pointer {
     }
 
     /// Gives the selected members of `target` the values that they have in `source`, or removes them if they have none.
-    pub(in crate::operator::children) fn copy(&self, source: &Value, target: &mut Value) {
+    pub(in crate::children) fn copy(&self, source: &Value, target: &mut Value) {
         copy(source, target, &self.0);
     }
 }

@@ -5,12 +5,12 @@
 //! other part, so for such a rule the user names the field.
 
 use super::{Basis, ImmutableField, Pointer};
-use crate::object::Resource;
-use crate::operator::json::{items, members, text};
-use crate::operator::openapi;
+use crate::json::{items, members, text};
+use crate::openapi;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use informer_core::object::Resource;
 use serde_json::Value;
 
 /// Reads the immutable fields of `resource` from the OpenAPI `document` of its API version. `None` if that lacks the kind.

@@ -3,7 +3,7 @@
 //! A field that may only grow or shrink is not listed. Nor is any of a CustomResourceDefinition or a Node, because deleting one
 //! also deletes its objects or Pods.
 
-use crate::operator::view::ClaimView;
+use crate::view::ClaimView;
 use serde_json::Value;
 
 #[derive(Debug, PartialEq, Eq)]

@@ -4,7 +4,7 @@
 //! live one. One hash of the template then cannot tell a new image, which needs a new Job, from a newly stated default,
 //! which does not. The hashes of its values can.
 
-use crate::operator::json::{hash, members};
+use crate::json::{hash, members};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::String;

@@ -17,15 +17,15 @@
 use super::draft::{editable, item_segment, remove_paths};
 use super::path::{Path, PathSegment, describe_path, elements, ends_at_item, names};
 use super::place::{Merge, Place};
-use crate::operator::children::desired::Desired;
-use crate::operator::children::exact::{Exact, is_never_default};
-use crate::operator::children::implied::pod_template_spec;
-use crate::operator::children::parent::Parent;
-use crate::operator::children::rival::Rival;
-use crate::operator::children::step::{SERVICE_ACCOUNT, guarded};
-use crate::operator::fieldset::{FieldOwners, FieldSet, item_element, pair};
-use crate::operator::json::{difference, hash, is_empty, items, managed_fields, members, union};
-use crate::operator::view::{FieldsEntry, metadata, type_of};
+use crate::children::desired::Desired;
+use crate::children::exact::{Exact, is_never_default};
+use crate::children::implied::pod_template_spec;
+use crate::children::parent::Parent;
+use crate::children::rival::Rival;
+use crate::children::step::{SERVICE_ACCOUNT, guarded};
+use crate::fieldset::{FieldOwners, FieldSet, item_element, pair};
+use crate::json::{difference, hash, is_empty, items, managed_fields, members, union};
+use crate::view::{FieldsEntry, metadata, type_of};
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::String;
@@ -36,7 +36,7 @@ use serde_json::{Value, json};
 const MAX_NAMED: usize = 5;
 
 /// The additions to one state of a child. Those that cannot be defaults come first.
-pub(in crate::operator::children) struct Additions(Vec<Addition>);
+pub(in crate::children) struct Additions(Vec<Addition>);
 
 struct Addition {
     path: Path,
@@ -50,19 +50,14 @@ struct Addition {
 
 /// Whether a search includes the fields that we own and no longer state.
 #[derive(Clone, Copy, PartialEq)]
-pub(in crate::operator::children) enum Obsolete {
+pub(in crate::children) enum Obsolete {
     LeftToApply,
     /// Finds those that no apply removes: another client owns them too, or has written them under our name.
     Included,
 }
 
 impl Additions {
-    pub(in crate::operator::children) fn find(
-        desired: &Desired,
-        parent: &Parent,
-        live: &Value,
-        obsolete: Obsolete,
-    ) -> Self {
+    pub(in crate::children) fn find(desired: &Desired, parent: &Parent, live: &Value, obsolete: Obsolete) -> Self {
         let ours = match obsolete {
             Obsolete::LeftToApply => metadata(live).fields_owned_by(|entry| entry.is_apply_of(&parent.manager)),
             Obsolete::Included => Value::Null,
@@ -77,7 +72,7 @@ impl Additions {
     }
 
     /// True if `cached` may lack additions that the server has, or the owners that show them.
-    pub(in crate::operator::children) fn may_be_hidden(desired: &Desired, parent: &Parent, cached: &Value) -> bool {
+    pub(in crate::children) fn may_be_hidden(desired: &Desired, parent: &Parent, cached: &Value) -> bool {
         let others = metadata(cached).fields_owned_by(|entry| is_other(entry, parent));
         let is_omitted =
             |part: &Exact| cached[part.root()].is_null() && FieldSet(&others).field(part.root()).owns_any();
@@ -86,21 +81,21 @@ impl Additions {
             || desired.exact.iter().any(is_omitted)
     }
 
-    pub(in crate::operator::children) fn is_empty(&self) -> bool {
+    pub(in crate::children) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    pub(in crate::operator::children) fn may_all_be_defaults(&self) -> bool {
+    pub(in crate::children) fn may_all_be_defaults(&self) -> bool {
         self.0.iter().all(|addition| addition.may_be_default)
     }
 
     /// Equal for the same values at the same places.
-    pub(in crate::operator::children) fn fingerprint(&self) -> u64 {
+    pub(in crate::children) fn fingerprint(&self) -> u64 {
         hash(&self.0.iter().map(|addition| json!([addition.name, addition.value, addition.may_be_default])).collect())
     }
 
     /// The merge patch that removes them from `live`, in which they were found.
-    pub(in crate::operator::children) fn removal(&self, live: &Value) -> Value {
+    pub(in crate::children) fn removal(&self, live: &Value) -> Value {
         let before = editable(live);
         let paths = self.0.iter().map(|addition| addition.path.clone()).collect();
         guarded(difference(&before, &remove_paths(before.clone(), &paths)).into(), live)
@@ -110,7 +105,7 @@ impl Additions {
     ///
     /// A value without an owner counts as replaced only by a possible default, because a webhook may give it another
     /// one each time.
-    pub(in crate::operator::children) fn are_reduced_to(&self, after: &Additions) -> bool {
+    pub(in crate::children) fn are_reduced_to(&self, after: &Additions) -> bool {
         let left: BTreeMap<_, _> = after.0.iter().map(|addition| (&addition.name, addition)).collect();
         let is_replaced = |old: &Addition, new: &Addition| {
             new.value != old.value && (old.has_owner || (new.may_be_default && !old.may_be_default))
@@ -119,7 +114,7 @@ impl Additions {
     }
 
     /// The client that has added them to `live`.
-    pub(in crate::operator::children) fn rival(&self, parent: &Parent, live: &Value) -> Rival {
+    pub(in crate::children) fn rival(&self, parent: &Parent, live: &Value) -> Rival {
         let paths: Vec<_> = self.0.iter().filter(|it| it.has_owner).map(|it| elements(&it.path)).collect();
         let has_added = |entry: &FieldsEntry<'_>| {
             is_other(*entry, parent) && paths.iter().any(|path| FieldSet(entry.fields()).covers(path))
@@ -128,7 +123,7 @@ impl Additions {
     }
 
     /// Their paths, for a message.
-    pub(in crate::operator::children) fn describe(&self) -> String {
+    pub(in crate::children) fn describe(&self) -> String {
         let named: Vec<_> = self.0.iter().take(MAX_NAMED).map(|addition| addition.name.as_str()).collect();
         match self.0.len() - named.len() {
             0 => named.join(", "),

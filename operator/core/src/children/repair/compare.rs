@@ -1,7 +1,7 @@
 //! Compares what we have stated with what the server makes of it, which has defaults and other spellings.
 
-use crate::operator::json::{is_empty, items, members};
-use crate::wire::quantity::quantity;
+use crate::json::{is_empty, items, members};
+use informer_core::__private::parse::quantity;
 use serde_json::Value;
 
 /// True if `stored` has every value of `stated`. It may have further members, and further items where those have names.

@@ -9,9 +9,9 @@
 
 use super::path::{Path, PathSegment, ends_at_item};
 use super::place::{Merge, Place};
-use crate::operator::fieldset::{FieldOwners, FieldSet, pair};
-use crate::operator::json::{difference, items, managed_fields, members, remove, text, union};
-use crate::operator::view::metadata;
+use crate::fieldset::{FieldOwners, FieldSet, pair};
+use crate::json::{difference, items, managed_fields, members, remove, text, union};
+use crate::view::metadata;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -265,11 +265,11 @@ pub(super) fn merge_patch(live: &Value, wanted: &Value) -> Value {
 }
 
 /// The [editable] part of `live` after an apply of `body`, before the server adds its defaults.
-pub(in crate::operator::children) fn applied(body: &Value, live: &Value, manager: &str) -> Value {
+pub(in crate::children) fn applied(body: &Value, live: &Value, manager: &str) -> Value {
     Draft::of_part(editable, body, live, manager, Changes::All).result()
 }
 
-pub(in crate::operator::children) fn editable(object: &Value) -> Value {
+pub(in crate::children) fn editable(object: &Value) -> Value {
     let metadata = members(metadata(object).0).filter(|(name, _)| EDITABLE_METADATA.contains(&name.as_str()));
     let mut editable = contents(object);
     editable["metadata"] = metadata.map(|(name, value)| (name.clone(), value.clone())).collect();
@@ -277,7 +277,7 @@ pub(in crate::operator::children) fn editable(object: &Value) -> Value {
 }
 
 /// False for an object of which only the metadata is cached.
-pub(in crate::operator::children) fn has_contents(object: &Value) -> bool {
+pub(in crate::children) fn has_contents(object: &Value) -> bool {
     members(object).any(|(name, _)| !NOT_CONTENTS.contains(&name.as_str()))
 }
 

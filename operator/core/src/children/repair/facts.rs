@@ -1,13 +1,13 @@
 //! What a diagnosis is about, and what its dry runs have shown.
 
 use super::draft::Draft;
-use crate::operator::children::desired::Desired;
-use crate::operator::children::parent::Parent;
-use crate::operator::children::refusal::{Cause, Refusal};
+use crate::children::desired::Desired;
+use crate::children::parent::Parent;
+use crate::children::refusal::{Cause, Refusal};
 use serde_json::Value;
 
 #[derive(Clone, Copy)]
-pub(in crate::operator::children) struct Subject<'a> {
+pub(in crate::children) struct Subject<'a> {
     pub(crate) desired: &'a Desired,
     pub(crate) parent: &'a Parent,
     /// The child, from the server.

@@ -17,8 +17,8 @@
 use super::compare::includes;
 use super::draft::NOT_CONTENTS;
 use super::place::{Merge, Place};
-use crate::operator::fieldset::{FieldOwners, FieldSet, pair};
-use crate::operator::json::{is_leaf, items, managed_fields, members, text, union};
+use crate::fieldset::{FieldOwners, FieldSet, pair};
+use crate::json::{is_leaf, items, managed_fields, members, text, union};
 use alloc::string::String;
 use alloc::vec::Vec;
 use serde_json::{Map, Value};

@@ -17,13 +17,13 @@
 use super::compare::{drops_list_part, includes};
 use super::facts::{RefusedDraft, Subject};
 use super::path::{Path, names};
-use crate::operator::children::immutable::{History, ImmutableField};
-use crate::operator::children::marker::{Marker, content_hash};
-use crate::operator::children::refusal::Refusal;
-use crate::operator::children::relation::Relation;
-use crate::operator::children::step::ANCHOR;
-use crate::operator::fieldset::FieldSet;
-use crate::operator::view::{ClaimView, WorkloadView, metadata, type_of};
+use crate::children::immutable::{History, ImmutableField};
+use crate::children::marker::{Marker, content_hash};
+use crate::children::refusal::Refusal;
+use crate::children::relation::Relation;
+use crate::children::step::ANCHOR;
+use crate::fieldset::FieldSet;
+use crate::view::{ClaimView, WorkloadView, metadata, type_of};
 use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -39,7 +39,7 @@ const CLAIM_SIZE: &str = "spec.resources.requests.storage";
 pub struct ImmutableChange {
     fields: String,
     /// The `spec.selector` that a new object gets.
-    pub(in crate::operator::children) selector: Value,
+    pub(in crate::children) selector: Value,
 }
 
 impl fmt::Display for ImmutableChange {

@@ -1,6 +1,6 @@
 //! [`Path`]: the place of a field or list item in a draft.
 
-use crate::operator::fieldset::{describe, field_element};
+use crate::fieldset::{describe, field_element};
 use alloc::string::String;
 use alloc::vec::Vec;
 

@@ -1,7 +1,7 @@
 //! [`Place`]: a value in the live object, with what `managedFields` show about how an apply merges it.
 
-use crate::operator::fieldset::{FieldCursor, FieldSet};
-use crate::operator::json::items;
+use crate::fieldset::{FieldCursor, FieldSet};
+use crate::json::items;
 use alloc::string::String;
 use alloc::vec::Vec;
 use serde_json::Value;

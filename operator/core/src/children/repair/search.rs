@@ -13,8 +13,8 @@
 
 use super::draft::{Draft, Suspect};
 use super::path::{Path, PathSegment, ends_at_item, field_names, names};
-use crate::operator::children::refusal::{Cause, Refusal};
-use crate::operator::children::release::Released;
+use crate::children::refusal::{Cause, Refusal};
+use crate::children::release::Released;
 use alloc::collections::{BTreeSet, VecDeque};
 use alloc::vec::Vec;
 use core::cmp::Reverse;

@@ -2,9 +2,9 @@
 
 use super::server::{Server, invalid};
 use super::*;
-use crate::operator::children::repair::{Additions, Obsolete};
-use crate::time::Duration;
+use crate::children::repair::{Additions, Obsolete};
 use alloc::boxed::Box;
+use informer_core::time::Duration;
 
 fn policies() -> Server {
     let resource = Resource::namespaced("networking.k8s.io", "v1", "networkpolicies", "NetworkPolicy");

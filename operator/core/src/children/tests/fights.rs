@@ -1,5 +1,5 @@
 use super::*;
-use crate::time::{Duration, Time};
+use informer_core::time::{Duration, Time};
 
 /// The rival that has taken this member of the spec.
 fn rival(member: &str) -> Rival {

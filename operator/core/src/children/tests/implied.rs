@@ -30,7 +30,7 @@ fn implied_policy_types_are_applied_with_the_rules_and_are_not_in_the_hash() {
 
         let mut stated = policy.body.unwrap();
         stated["metadata"] = json!({"name": "c", "namespace": "ns", "ownerReferences": [parent().reference]});
-        assert_eq!(content_hash(&server.child), Some(crate::operator::json::hash(&stated)));
+        assert_eq!(content_hash(&server.child), Some(crate::json::hash(&stated)));
     }
 }
 

@@ -23,13 +23,13 @@ use super::marker::ANNOTATION;
 use super::note::Carried;
 use super::step::{ChildStep, Facts};
 use super::*;
-use crate::object::{DynamicObject, LossyObjectMeta, Obj, Object, Resource};
-use crate::operator::fieldset;
-use crate::operator::json::merge;
-use crate::operator::json::{members, text};
+use crate::fieldset;
+use crate::json::merge;
+use crate::json::{members, text};
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use alloc::{format, vec};
+use informer_core::object::{DynamicObject, LossyObjectMeta, Obj, Object, Resource};
 use serde_json::{Value, json};
 
 const KINDS: [Resource; 3] = [
@@ -312,7 +312,7 @@ fn nulls_are_kept_on_request_except_in_metadata() {
 
 #[test]
 fn notes_have_a_stable_format_and_are_not_copied_to_children() {
-    let key = crate::object::Key::new("ns", "c");
+    let key = informer_core::object::Key::new("ns", "c");
     let name = "informer-note-d3d9a23175f3f29e";
     for (note, text) in [
         (Note::Succeeded { template: 0xab, keep: true }, "1 succeeded 00000000000000ab keep Thing/c my operator"),
@@ -328,7 +328,10 @@ fn notes_have_a_stable_format_and_are_not_copied_to_children() {
             json!({"metadata": {"uid": "u", "annotations": annotations}})
         );
         let noted = parent_with(json!({"annotations": annotations, "namespace": "restored"}));
-        assert_eq!(noted.notes.get(&noted, &KINDS[1], &crate::object::Key::new("restored", "c")), Some(note.clone()));
+        assert_eq!(
+            noted.notes.get(&noted, &KINDS[1], &informer_core::object::Key::new("restored", "c")),
+            Some(note.clone())
+        );
         assert_eq!(noted.notes.prunable().count(), usize::from(!text.contains(" keep ")));
         assert_eq!(note::Notes::of(&metadata(&json!({"annotations": annotations})), "other").prunable().count(), 0);
 

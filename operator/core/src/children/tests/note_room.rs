@@ -4,7 +4,7 @@ use super::pinned::server;
 use super::server::Server;
 use super::transcript::Call;
 use super::*;
-use crate::operator::children::created::Past;
+use crate::children::created::Past;
 
 /// Leaves this many bytes for further annotations.
 fn with_room(kind: &'static str, bytes: usize) -> Server {

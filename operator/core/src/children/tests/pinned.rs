@@ -5,7 +5,7 @@
 use super::server::{Server, denied, invalid, is_changed};
 use super::transcript::Call;
 use super::*;
-use crate::operator::children::created::Past;
+use crate::children::created::Past;
 use alloc::boxed::Box;
 
 const PINNED: &str = include_str!("pinned.jsonl");

@@ -2,8 +2,8 @@
 
 use super::server::{Server, denied, invalid, is_changed, refusal};
 use super::*;
-use crate::rng::Rng;
 use alloc::boxed::Box;
+use informer_core::rng::Rng;
 
 const JOBS: Resource = Resource::namespaced("batch", "v1", "jobs", "Job");
 const SETS: Resource = Resource::namespaced("apps", "v1", "statefulsets", "StatefulSet");

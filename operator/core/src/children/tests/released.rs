@@ -49,7 +49,7 @@ fn step_if_missing(parent: &Parent, body: &Value) -> ApplyStep {
         lists: 1,
         created: None,
     };
-    Apply::new(setting, desired, ChildMemory::default()).start(crate::time::Time::ZERO, CacheEntry::Missing)
+    Apply::new(setting, desired, ChildMemory::default()).start(informer_core::time::Time::ZERO, CacheEntry::Missing)
 }
 
 #[test]

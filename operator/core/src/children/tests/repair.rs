@@ -145,7 +145,7 @@ fn predicted_list_has_our_order_and_keeps_the_items_of_others() {
     let entries = [entry("us", "Apply", set("abd")), entry("other", "Update", set("X"))];
     let live = json!({"metadata": {"managedFields": entries}, "spec": list("aXbd")});
     for (stated, expected) in [("ab", "aXb"), ("nab", "naXb"), ("anb", "anXb"), ("ba", "baX")] {
-        let predicted = crate::operator::children::repair::applied(&json!({"spec": list(stated)}), &live, "us");
+        let predicted = crate::children::repair::applied(&json!({"spec": list(stated)}), &live, "us");
         assert_eq!(predicted["spec"], list(expected), "{stated}");
     }
 }

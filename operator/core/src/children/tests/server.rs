@@ -1,10 +1,10 @@
 //! [`Server`]: a small API server for one child, against which the real [`Apply`] runs. Maps are merged, and lists are atomic.
 
 use super::*;
-use crate::operator::json::{field, managed_fields, remove, union};
-use crate::time::Time;
-use crate::wire::Status;
+use crate::json::{field, managed_fields, remove, union};
 use alloc::boxed::Box;
+use informer_core::time::Time;
+use informer_core::wire::Status;
 
 /// Receives the new object and the old one, which is null in a create.
 pub(super) type Mutation = Box<dyn Fn(&mut Value, &Value)>;

@@ -2,9 +2,9 @@
 
 use super::server::Server;
 use super::*;
-use crate::operator::children::created::Past;
-use crate::time::Time;
+use crate::children::created::Past;
 use alloc::boxed::Box;
+use informer_core::time::Time;
 
 /// Runs before each request, of which it gets the index. It may change the server, or refuse the request.
 pub(super) type Interference = Box<dyn FnMut(usize, &mut Server) -> Option<Refusal>>;
@@ -46,7 +46,7 @@ impl Call {
             Err(why) => return vec![json!({"invalid": why})],
         };
         desired.selector = self.selector.map(|selector| selector.parse().unwrap());
-        desired.lease = Some(crate::object::Key::new("ns", "lease"));
+        desired.lease = Some(informer_core::object::Key::new("ns", "lease"));
         let fingerprint = desired.fingerprint;
         let (mode, created) = (server.mode, self.created);
         let setting =

@@ -2,8 +2,8 @@
 //!
 //! Such a source does not pause the controller, so these runs may have found its cache empty.
 
-use crate::object::Key;
 use alloc::collections::{BTreeMap, BTreeSet};
+use informer_core::object::Key;
 
 /// Bounds the memory for a source that never syncs.
 const MAX_KEYS: usize = 1024;

@@ -17,13 +17,14 @@ mod writes;
 pub use early_runs::{EarlyRuns, Rerun};
 pub use writes::ExpectedEvent;
 
-use super::dispatch::{Controller, Run, is_queued};
-use crate::object::Key;
-use crate::queue::Priority;
-use crate::time::{Duration, Time};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::{fmt, mem};
+use informer_core::__private::controller::{is_queued, next_at_least, return_held};
+use informer_core::controller::{Controller, Run};
+use informer_core::object::Key;
+use informer_core::queue::Priority;
+use informer_core::time::{Duration, Time};
 use writes::OwnWrites;
 
 /// Up to this many keys that wait for their writes are checked after every change of a cache.
@@ -190,7 +191,7 @@ impl<W> Admission<W> {
         while let Some(reason) = self.to_recheck.pop_first() {
             self.release_keys(now, controller, reason, caches);
         }
-        let run = controller.next_at_least(now, lowest, |key, trigger| self.admit(now, key, trigger, caches));
+        let run = next_at_least(controller, now, lowest, |key, trigger| self.admit(now, key, trigger, caches));
 
         // Unlike a held key, a dropped one does not keep its backoff.
         for (key, event) in &self.events[known_events..] {
@@ -233,7 +234,7 @@ impl<W> Admission<W> {
                 // A whole namespace is a backlog, like an initial list.
                 controller.enqueue_from(now, key.clone(), Priority::Low, *trigger);
             } else {
-                controller.return_held(now, key.clone(), *trigger);
+                return_held(controller, now, key.clone(), *trigger);
             }
             false
         });
@@ -304,7 +305,7 @@ impl<W> Admission<W> {
     /// Like [`recheck`](Self::recheck), for one key.
     pub fn recheck_key(&mut self, now: Time, controller: &mut Controller, key: &Key, reason: HoldReason) -> bool {
         let trigger = self.held.get_mut(&reason).and_then(|keys| keys.remove(key));
-        trigger.is_some_and(|trigger| controller.return_held(now, key.clone(), trigger))
+        trigger.is_some_and(|trigger| return_held(controller, now, key.clone(), trigger))
     }
 
     /// A write on behalf of `key` is about to be sent. It may outlast the reconcile.

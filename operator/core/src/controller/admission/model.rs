@@ -1,9 +1,9 @@
 //! A seeded model of all admission rules together.
 
 use super::*;
-use crate::controller::{ControllerConfig, Verdict};
-use crate::rng::Rng;
 use core::cell::{Cell, RefCell};
+use informer_core::controller::{ControllerConfig, Verdict};
+use informer_core::rng::Rng;
 
 const TIMEOUT: Duration = Duration::from_secs(5);
 const OPEN: Conditions = Conditions { synced: true, leading: true, fresh: true };
@@ -316,7 +316,9 @@ fn held_key_does_not_await_a_worker_when_an_event_queues_it() {
 fn debounced_key_awaits_a_worker_unless_it_is_running() {
     let admission = Admission::<()>::new(Duration::ZERO);
     let debounce = Duration::from_secs(1);
-    let mut controller = Controller::new(ControllerConfig { debounce, ..ControllerConfig::new(1) });
+    let mut config = ControllerConfig::new(1);
+    config.debounce = debounce;
+    let mut controller = Controller::new(config);
     controller.open();
     let key = Key::new("ns", "a");
     controller.enqueue(Time::ZERO, key.clone());

@@ -9,10 +9,10 @@
 //! ```
 
 use super::{Caches, KeyEvent};
-use crate::object::Key;
-use crate::time::{Duration, Time};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
+use informer_core::object::Key;
+use informer_core::time::{Duration, Time};
 
 /// Long enough for the event of a healthy watch.
 const FILTERED_DELAY: Duration = Duration::from_millis(250);

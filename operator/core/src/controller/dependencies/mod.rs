@@ -5,9 +5,6 @@
 
 mod selectors;
 
-use crate::object::{Key, KeyRef, Meta, Obj};
-use crate::selector::LabelSelector;
-use crate::store::Indexers;
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::string::String;
@@ -18,6 +15,8 @@ use core::hash::BuildHasher;
 use foldhash::quality::FixedState;
 use hashbrown::hash_table::Entry;
 use hashbrown::{HashMap, HashTable};
+use informer_core::object::{Key, KeyRef, Meta};
+use informer_core::selector::LabelSelector;
 use selectors::{Link, SelectorIndex};
 use smallvec::SmallVec;
 
@@ -52,11 +51,6 @@ impl fmt::Display for Query {
             Query::Selector(namespace, selector) => write!(f, "labels \"{selector}\" in namespace {namespace}"),
         }
     }
-}
-
-/// Passes the values that the index `name` has for `object` to `found`.
-pub fn index_values<T>(indexers: &Indexers<T>, name: &str, object: &Obj<T>, found: &mut dyn FnMut(&str)) {
-    indexers.visit_values(name, object, found);
 }
 
 /// One query, and the keys whose reconciles have made it.
@@ -221,11 +215,13 @@ impl Dependencies {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::object::{DynamicObject, LossyObjectMeta, Object};
-    use crate::rng::Rng;
-    use crate::store::{IndexDef, Store};
     use alloc::collections::BTreeSet;
     use alloc::string::ToString;
+    use informer_core::__private::store::index_values;
+    use informer_core::Obj;
+    use informer_core::object::{DynamicObject, LossyObjectMeta, Object};
+    use informer_core::rng::Rng;
+    use informer_core::store::{IndexDef, Store};
 
     fn pick<'a>(rng: &mut Rng, choices: &[&'a str]) -> &'a str {
         choices[rng.below(choices.len() as u64) as usize]

@@ -11,13 +11,13 @@
 //!
 //! Nodes and edges are identified by hashes, so the whole trie is one map from each edge to its targets.
 
-use crate::object::Meta;
-use crate::selector::{LabelSelector, LabelTest, Requirement};
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 use core::hash::BuildHasher;
 use foldhash::quality::FixedState;
 use hashbrown::HashMap;
+use informer_core::object::Meta;
+use informer_core::selector::{LabelSelector, LabelTest, Requirement};
 use smallvec::SmallVec;
 
 /// The hash of the previous node and of a requirement, so selectors that begin alike share their nodes. A root is the
@@ -162,5 +162,7 @@ fn edges_of(requirement: &Requirement) -> Vec<Edge<'_>> {
         LabelTest::In(values) => values.iter().map(|value| Edge::Value(name, value)).collect(),
         LabelTest::Exists | LabelTest::Greater(_) | LabelTest::Less(_) => [Edge::Present(name)].into(),
         LabelTest::NotEquals(_) | LabelTest::NotIn(_) | LabelTest::Absent => Vec::new(),
+        // Without an edge, the selector is tried for every object.
+        _ => Vec::new(),
     }
 }

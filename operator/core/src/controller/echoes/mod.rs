@@ -23,15 +23,16 @@ mod writes;
 pub use throttle::StatusChange;
 pub use writes::{ParentUpdate, ParentWrite};
 
-use super::dispatch::{Controller, Run, enqueue_after};
-use super::outcome::Verdict;
-use crate::object::Key;
-use crate::queue::Priority;
-use crate::time::{Duration, Time};
 use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::mem;
+use informer_core::__private::controller::{enqueue_after, enqueue_event_since, is_success};
+use informer_core::controller::Verdict;
+use informer_core::controller::{Controller, Run};
+use informer_core::object::Key;
+use informer_core::queue::Priority;
+use informer_core::time::{Duration, Time};
 use peers::PeerLoop;
 use throttle::LoopThrottle;
 use writes::{Attribution, RecentWrites};
@@ -182,7 +183,7 @@ impl History {
     fn record_end(&mut self, started: Time, verdict: &Verdict) -> Option<StatusLoop> {
         let change = self.status_change.take();
         let peer_loop = self.peers.run_ended(change.as_ref()).map(StatusLoop::WithPeers);
-        if !verdict.is_success() {
+        if !is_success(verdict) {
             self.record_failure(verdict);
             return peer_loop;
         }
@@ -211,7 +212,7 @@ impl History {
 
     /// Delays the retry of a failed run that has changed the parent, by the next of the [`RETRY_DELAYS`].
     fn delay_retry_after_write(&mut self, run: &mut Run, verdict: &Verdict) {
-        if !verdict.is_success() && self.writes.has_changed_parent() {
+        if !is_success(verdict) && self.writes.has_changed_parent() {
             run.delay_retry(RETRY_DELAYS[self.next_retry_delay]);
             self.next_retry_delay = (self.next_retry_delay + 1).min(RETRY_DELAYS.len() - 1);
         } else {
@@ -243,7 +244,7 @@ impl History {
             (LastRun::ChangedStatus { .. } | LastRun::Succeeded, _) | (_, Attribution::Unknown) => Duration::ZERO,
         };
         if delay.is_zero() {
-            controller.enqueue_event_since(now, arrived, key, Priority::Normal, update.source);
+            enqueue_event_since(controller, now, arrived, key, update.source);
         } else {
             enqueue_after(controller, now, key, delay);
         }

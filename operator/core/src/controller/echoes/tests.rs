@@ -1,9 +1,9 @@
 use super::*;
-use crate::controller::ControllerConfig;
 use crate::controller::backoff::Backoff;
-use crate::object::Version;
 use alloc::format;
 use alloc::string::ToString;
+use informer_core::controller::ControllerConfig;
+use informer_core::object::Version;
 
 /// One key, whose first run has started.
 struct World {

@@ -10,9 +10,9 @@
 //! | Was caused by that echo, and may only have written the time | [`CLOCK_COST`], until [`FREE_SCORE`] is reached |
 //! | Was caused by that echo otherwise | 1 |
 
-use crate::controller::outcome::Verdict;
-use crate::time::{Duration, Time};
 use alloc::string::String;
+use informer_core::controller::Verdict;
+use informer_core::time::{Duration, Time};
 
 /// Below this score, runs follow each other without a delay. Each further point doubles the delay.
 const FREE_SCORE: u32 = 100;

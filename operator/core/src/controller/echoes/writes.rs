@@ -4,10 +4,10 @@
 //! writes' preconditions lead back from 3 to 1. Had it only replaced 2 with 3, that update would include the change of
 //! another client.
 
-use crate::object::Version;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::mem;
+use informer_core::object::Version;
 use serde::Deserialize;
 use xxhash_rust::xxh64::xxh64;
 

@@ -1,12 +1,12 @@
 //! [`End`]: how a reconciler says that it has ended.
 
-use crate::operator::Readiness;
-use crate::time::Duration;
+use crate::Readiness;
+use informer_core::time::Duration;
 
 /// What a reconciler or a cleanup returns to `Controller::reconcile`. The library then prunes, and writes `Ready`.
 ///
-/// `Controller::start`, which reconciles by key, takes an [`Outcome`](crate::controller::Outcome) instead, and observers receive a
-/// [`Verdict`](crate::controller::Verdict) for either.
+/// `Controller::start`, which reconciles by key, takes an [`Outcome`](informer_core::controller::Outcome) instead, and observers receive a
+/// [`Verdict`](informer_core::controller::Verdict) for either.
 ///
 /// | The reconciler returns | Children that it has not applied | `Ready` |
 /// |---|---|---|
@@ -16,7 +16,7 @@ use crate::time::Duration;
 /// | An error, or it panics or times out | Stay | False, with the cause |
 ///
 /// ```
-/// # mod informer_tokio { pub use informer_core::controller::End; }
+/// # mod informer_tokio { pub use informer_operator::End; }
 /// use informer_tokio::End;
 /// use std::time::Duration;
 ///

@@ -21,14 +21,15 @@ mod tests;
 
 pub use end::End;
 
-use super::outcome::{Verdict, failure_cause};
-use crate::object::Condition;
-use crate::operator::Readiness;
-use crate::operator::readiness::RECONCILE_FAILED;
-use crate::time::Duration;
+use crate::Readiness;
+use crate::readiness::RECONCILE_FAILED;
 use alloc::format;
 use alloc::string::String;
 use end::EndKind;
+use informer_core::__private::errors::failure_cause;
+use informer_core::controller::Verdict;
+use informer_core::object::Condition;
+use informer_core::time::Duration;
 
 /// How long conflicts and lost responses are retried before `Ready` shows them. The default backoff makes ten attempts in it.
 const TRANSIENT_FAILURE_TIME: Duration = Duration::from_secs(5);

@@ -23,7 +23,7 @@ mod model;
 #[cfg(test)]
 mod tests;
 
-use crate::time::{Duration, Time};
+use informer_core::time::{Duration, Time};
 
 /// How long cancelled work gets to return. It is short because the process should exit before another holder starts.
 pub const ABORT_TIMEOUT: Duration = Duration::from_secs(1);

@@ -3,10 +3,10 @@
 //! The harm is a second holder that works beside this one, and an ending that hangs.
 
 use super::{ABORT_TIMEOUT, Activity, Holder, Term, TermAction};
-use crate::time::{Duration, Time};
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 use alloc::{format, vec};
+use informer_core::time::{Duration, Time};
 
 /// Shorter than [`ABORT_TIMEOUT`], so that events fall before, on and after each deadline.
 const TICK: Duration = Duration::from_millis(500);

@@ -4,10 +4,11 @@ mod values;
 
 use super::diff::content_fields;
 use super::*;
-use crate::controller::outcome::{Verdict, describe_failure};
-use crate::operator::children::Dependents;
-use crate::{Escaped, Key};
+use crate::children::Dependents;
 use alloc::format;
+use informer_core::__private::controller::describe_failure;
+use informer_core::controller::Verdict;
+use informer_core::{Escaped, Key};
 use serde_json::{Value, json};
 
 const CREATE: Effect<'_> = Effect::Create { after: &Value::Null };
@@ -279,7 +280,7 @@ fn reconcile_that_fails_is_never_no_changes() {
     for (verdict, reason) in [
         (Verdict::GiveUp("no".into()), "failed: no"),
         (Verdict::Panicked("no".into()), "panicked: no"),
-        (Verdict::CutShort(crate::time::Duration::from_secs(1)), "was cancelled after 1s"),
+        (Verdict::CutShort(informer_core::time::Duration::from_secs(1)), "was cancelled after 1s"),
     ] {
         let mut planner = Planner::default();
         let failure = describe_failure(&verdict);

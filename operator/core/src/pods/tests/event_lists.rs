@@ -1,7 +1,7 @@
 //! The lists of Events of many workloads whose Pods stay in `ContainerCreating`.
 
 use super::*;
-use crate::operator::view::metadata;
+use crate::view::metadata;
 
 #[derive(Default)]
 struct Parent {

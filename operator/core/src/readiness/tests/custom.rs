@@ -13,7 +13,7 @@ fn reporting(words: &str) -> Value {
 }
 
 fn with(mut status: Value, more: Value) -> Value {
-    crate::operator::json::merge(&mut status, &more);
+    crate::json::merge(&mut status, &more);
     status
 }
 

@@ -5,7 +5,7 @@ mod settling;
 
 use super::memory::Judgement;
 use super::*;
-use crate::operator::json::text;
+use crate::json::text;
 use alloc::string::ToString;
 use serde_json::json;
 

@@ -1,7 +1,7 @@
 //! What a kind's schema adds, and when it is requested.
 
 use super::*;
-use crate::time::{Duration, Time};
+use informer_core::time::{Duration, Time};
 
 const THINGS: Resource = Resource::namespaced("example.com", "v1", "things", "Thing");
 

@@ -2,8 +2,8 @@
 
 use super::super::image::{Comparison, compare};
 use super::*;
-use crate::time::{Duration, Time};
-use crate::wire::rfc3339;
+use informer_core::__private::wire::rfc3339;
+use informer_core::time::{Duration, Time};
 
 static THINGS: Resource = Resource::namespaced("example.com", "v1", "things", "Thing");
 const PODS: Resource = Resource::namespaced("", "v1", "pods", "Pod");

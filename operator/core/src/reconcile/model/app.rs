@@ -3,7 +3,7 @@
 use super::databases::Database;
 use super::pods::Flaw;
 use super::server::{Id, Kind};
-use crate::object::{Key, Resource};
+use informer_core::object::{Key, Resource};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::format;
@@ -87,7 +87,9 @@ pub(super) fn is_member(parent: &Value) -> bool {
 }
 
 pub(super) fn parents(is_cluster_scoped: bool) -> Resource {
-    Resource { namespaced: !is_cluster_scoped, ..Kind::Parent.resource() }
+    let mut resource = Kind::Parent.resource();
+    resource.namespaced = !is_cluster_scoped;
+    resource
 }
 
 /// Names one parent and its objects.

@@ -3,21 +3,21 @@
 use super::app::{FINALIZER, MANAGER, RETIRED_FINALIZER, Release, is_member, parents};
 use super::server::{Id, Kind};
 use super::world::Setup;
-use crate::object::{DynamicObject, Key, Meta, Obj, Object, Resource, Version};
-use crate::operator::Readiness;
-use crate::operator::children::{DistantChild, ownerless_index_value};
-use crate::operator::children::{ImmutableField, Parent, is_child_of, is_prunable_child_of, shared_managers};
-use crate::operator::readiness::{Clocks, Judge, ReadinessMemory};
-use crate::operator::rollout::is_restored_child_of;
-use crate::operator::rollout::{Census, ParentCache, ROLLOUT_FIELDS, Rollout, RolloutRules, RolloutState, Slots};
-use crate::operator::volumes::is_stateful_set;
+use crate::Readiness;
+use crate::children::{DistantChild, ownerless_index_value};
+use crate::children::{ImmutableField, Parent, is_child_of, is_prunable_child_of, shared_managers};
+use crate::readiness::{Clocks, Judge, ReadinessMemory};
 use crate::reconcile::{Cached, Caches, ChildCache, ChildState, Claim, ClaimCache, Failure, FleetCache, KeyAndObject};
 use crate::reconcile::{
     EventTicket, EventTurns, Pace, Permit, Policy, Rules, SharedPace, Unwanted, dynamic, input_version,
 };
-use crate::time::{Duration, Time};
+use crate::rollout::is_restored_child_of;
+use crate::rollout::{Census, ParentCache, ROLLOUT_FIELDS, Rollout, RolloutRules, RolloutState, Slots};
+use crate::volumes::is_stateful_set;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::sync::Arc;
+use informer_core::object::{DynamicObject, Key, Meta, Obj, Object, Resource, Version};
+use informer_core::time::{Duration, Time};
 use serde_json::Value;
 use std::prelude::rust_2024::*;
 use std::sync::{Mutex, MutexGuard};

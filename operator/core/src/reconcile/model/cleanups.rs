@@ -4,9 +4,9 @@ use super::driver::Run;
 use super::incidents::Incident;
 use super::safety::Witness;
 use super::world::{REPAIR_SECONDS, World};
-use crate::operator::view::metadata;
 use crate::reconcile::Cached;
-use crate::time::Duration;
+use crate::view::metadata;
+use informer_core::time::Duration;
 use std::prelude::rust_2024::*;
 
 /// How long a new process tries before it gives up, unless the deadline is shorter.

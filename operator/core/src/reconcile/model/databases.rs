@@ -3,7 +3,7 @@
 use super::app::{HOME, index};
 use super::server::{Change, Id, Kind};
 use super::world::World;
-use crate::operator::json::text;
+use crate::json::text;
 use serde_json::{Value, json};
 use std::prelude::rust_2024::*;
 

@@ -8,7 +8,7 @@ use super::pods::{Flaw, START_SECONDS};
 use super::rollouts::{NEXT, broken};
 use super::server::Kind;
 use super::world::{HOUR, Setup, World, ready};
-use crate::time::Duration;
+use informer_core::time::Duration;
 use std::prelude::rust_2024::*;
 
 fn ordered_pods() -> Setup {

@@ -8,10 +8,9 @@ use super::recorder::Recorder;
 use super::safety::Witness;
 use super::server::Id;
 use super::transcript;
-use crate::controller::{End, Verdict};
-use crate::object::{DynamicObject, Obj};
-use crate::operator::children::{Child, Parent, is_shared};
-use crate::operator::readiness::Clocks;
+use crate::End;
+use crate::children::{Child, Parent, is_shared};
+use crate::readiness::Clocks;
 use crate::reconcile::{
     ApplyChild, Begin, Cached, Caches, Conclude, Failure, FollowUp, Function, Machine, StepContext,
 };
@@ -22,6 +21,8 @@ use alloc::sync::Arc;
 use core::cell::{Cell, RefCell};
 use core::future::poll_fn;
 use core::task::Poll;
+use informer_core::controller::Verdict;
+use informer_core::object::{DynamicObject, Obj};
 use serde_json::Value;
 use std::prelude::rust_2024::*;
 

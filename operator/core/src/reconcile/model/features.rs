@@ -5,7 +5,7 @@ use super::incidents::Incident::*;
 use super::pods::Flaw;
 use super::reconciler::{Habit, Mishap};
 use super::world::{HOUR, Setup, World};
-use crate::time::Duration;
+use informer_core::time::Duration;
 use std::prelude::rust_2024::*;
 
 fn setup(spec: Spec) -> Setup {

@@ -7,19 +7,19 @@ use super::server::{Change, Kind, Server};
 use super::transcript;
 use super::world::Setup;
 use crate::controller::backoff::Backoff;
-use crate::controller::dispatch::{self, FOLLOW_UP_SOURCE, enqueue_after, follow_up_after};
 use crate::controller::echoes::{Echoes, ParentUpdate, StatusLoop};
-use crate::controller::{Controller, ControllerConfig, Verdict};
-use crate::object::{DynamicObject, Key, Meta, Obj, Object, Version};
-use crate::operator::json::{items, text};
-use crate::queue::Limiter;
+use crate::json::{items, text};
 use crate::reconcile::{ChildRef, Notice, ParentMemory};
-use crate::time::{Duration, Time};
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::rc::Rc;
 use core::cell::RefCell;
 use core::pin::Pin;
 use core::task::{Context, Poll, Waker};
+use informer_core::__private::controller::{self as dispatch, FOLLOW_UP_SOURCE, enqueue_after, follow_up_after};
+use informer_core::controller::{Controller, ControllerConfig, Verdict};
+use informer_core::object::{DynamicObject, Key, Meta, Obj, Object, Version};
+use informer_core::queue::Limiter;
+use informer_core::time::{Duration, Time};
 use serde_json::Value;
 use std::prelude::rust_2024::*;
 
@@ -34,7 +34,7 @@ pub(super) struct Leader {
     /// The version of each parent's last acknowledged write of each kind. It does not run until the caches have those.
     pub(super) awaited: BTreeMap<Key, [u64; Kind::ALL.len()]>,
     /// The runs that have a worker, and have not begun.
-    pub(super) held: Vec<dispatch::Run>,
+    pub(super) held: Vec<informer_core::controller::Run>,
     pub(super) tasks: Vec<Task>,
     /// The parents whose last reconcile has failed.
     pub(super) retries: BTreeSet<usize>,
@@ -45,7 +45,7 @@ pub(super) struct Leader {
 }
 
 pub(super) struct Task {
-    pub(super) ticket: dispatch::Run,
+    pub(super) ticket: informer_core::controller::Run,
     pub(super) run: Rc<Run>,
     pub(super) future: Pin<Box<dyn Future<Output = Verdict>>>,
 }

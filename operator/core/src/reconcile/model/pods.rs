@@ -3,9 +3,9 @@
 use super::app::{container, template};
 use super::server::{Change, Kind};
 use super::world::World;
-use crate::operator::json::{hash, items, text};
-use crate::wire::rfc3339;
+use crate::json::{hash, items, text};
 use core::ops::Range;
+use informer_core::__private::wire::rfc3339;
 use serde_json::{Value, json};
 use std::format;
 use std::prelude::rust_2024::*;

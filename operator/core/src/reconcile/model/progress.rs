@@ -6,7 +6,7 @@ use super::incidents::Incident;
 use super::pods::{Flaw, Pods, START_SECONDS};
 use super::server::Kind;
 use super::world::{Password, REPAIR_SECONDS, World, ready};
-use crate::operator::rollout::{Candidate, ROLLOUT_ANNOTATION, RolloutPhase};
+use crate::rollout::{Candidate, ROLLOUT_ANNOTATION, RolloutPhase};
 use std::prelude::rust_2024::*;
 
 /// While the tenants' faults last.

@@ -6,9 +6,9 @@ use super::pods::Flaw;
 use super::reconciler::Habit;
 use super::recorder::is_recording;
 use super::world::{Deletions, Setup, World};
-use crate::rng::Rng;
-use crate::time::Duration;
 use core::ops::Range;
+use informer_core::rng::Rng;
+use informer_core::time::Duration;
 use std::prelude::rust_2024::*;
 
 /// How many histories of each kind a recording has.

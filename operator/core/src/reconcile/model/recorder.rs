@@ -19,9 +19,9 @@
 //! Beyond the seeds that CI runs, about one history in 250 fails an oracle. The command then fails too, but the
 //! recording is complete: that history's line ends with `FAILED`, and compares like any other.
 
-use crate::time::Time;
 use alloc::collections::BTreeMap;
 use core::cell::RefCell;
+use informer_core::time::Time;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::prelude::rust_2024::*;

@@ -7,7 +7,7 @@ use super::pods::{Flaw, START_SECONDS};
 use super::reconciler::{Habit, Mishap};
 use super::server::Kind;
 use super::world::{HOUR, Setup, World};
-use crate::operator::rollout::RolloutPhase;
+use crate::rollout::RolloutPhase;
 use alloc::vec::Vec;
 
 pub(super) const NEXT: Release = Release { revision: "v3", template: 3, ..GOOD };

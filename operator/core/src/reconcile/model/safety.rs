@@ -4,8 +4,8 @@ use super::app::{FINALIZER, INVALID_ADDRESS, Spec, ZONES, index, is_member, want
 use super::driver::Run;
 use super::server::{Change, Kind};
 use super::world::{Password, World, ready};
-use crate::operator::json::{items, text};
-use crate::time::Time;
+use crate::json::{items, text};
+use informer_core::time::Time;
 use serde_json::Value;
 use std::prelude::rust_2024::*;
 

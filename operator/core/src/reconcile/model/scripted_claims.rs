@@ -4,7 +4,7 @@ use super::app::HOME;
 use super::script::{Call, scripted};
 use super::server::{Id, Kind};
 use super::world::World;
-use crate::operator::children::Child;
+use crate::children::Child;
 use serde_json::json;
 use std::format;
 

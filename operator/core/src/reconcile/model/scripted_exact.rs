@@ -5,7 +5,7 @@ use super::incidents::Incident;
 use super::script::{ALWAYS, Call, forbidden, scripted};
 use super::server::{Id, Kind};
 use super::world::{Setup, World};
-use crate::operator::children::Child;
+use crate::children::Child;
 use serde_json::json;
 
 impl World {

@@ -5,8 +5,8 @@ use super::incidents::Incident::Failover;
 use super::script::{Call, scripted};
 use super::server::{Id, Kind};
 use super::world::{World, ready};
-use crate::operator::children::Child;
-use crate::operator::volumes::CHECKED;
+use crate::children::Child;
+use crate::volumes::CHECKED;
 use serde_json::{Value, json};
 use std::prelude::rust_2024::*;
 
@@ -30,7 +30,7 @@ fn set(spec: Value) -> Child {
         "template": {"spec": {"containers": [{"envFrom": [{"secretRef": {"name": "password"}}]}]}},
         "volumeClaimTemplates": [{"metadata": {"name": "data"}}],
     }}));
-    crate::operator::json::merge(&mut set["spec"], &spec);
+    crate::json::merge(&mut set["spec"], &spec);
     Child::new(set)
 }
 

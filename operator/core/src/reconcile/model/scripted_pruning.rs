@@ -8,8 +8,8 @@ use super::rollouts::NEXT;
 use super::script::{ALWAYS, Call, apply, forbidden, scripted, status};
 use super::server::{Id, Kind};
 use super::world::{Setup, World};
-use crate::operator::children::Child;
-use crate::operator::rollout::RolloutPhase;
+use crate::children::Child;
+use crate::rollout::RolloutPhase;
 use serde_json::{Value, json};
 use std::format;
 

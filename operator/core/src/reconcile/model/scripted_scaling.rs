@@ -4,7 +4,7 @@ use super::app::HOME;
 use super::script::{ALWAYS, Call, forbidden, scripted};
 use super::server::{Id, Kind};
 use super::world::World;
-use crate::operator::children::Child;
+use crate::children::Child;
 use serde_json::{Value, json};
 use std::prelude::rust_2024::*;
 
@@ -18,7 +18,7 @@ fn set(spec: Value) -> Child {
         "volumeClaimTemplates": [{"metadata": {"name": "data"}}, {"metadata": {"name": "wal"}}],
         "persistentVolumeClaimRetentionPolicy": {"whenScaled": "Delete"},
     }}));
-    crate::operator::json::merge(&mut set["spec"], &spec);
+    crate::json::merge(&mut set["spec"], &spec);
     Child::new(set)
 }
 

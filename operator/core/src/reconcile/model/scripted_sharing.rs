@@ -6,8 +6,8 @@ use super::reconciler::Habit;
 use super::script::{ALWAYS, Call, dropped_version, forbidden, scripted, status};
 use super::server::{DROPPED_VERSION, Id, Kind};
 use super::world::{Setup, World};
-use crate::operator::children::Child;
-use crate::operator::json::{items, text};
+use crate::children::Child;
+use crate::json::{items, text};
 use serde_json::{Value, json};
 use std::prelude::rust_2024::*;
 

@@ -4,7 +4,7 @@ use super::incidents::Incident;
 use super::reconciler::Mishap;
 use super::script::scripted;
 use super::world::{World, ready};
-use crate::operator::view::condition;
+use crate::view::condition;
 use serde_json::{Value, json};
 
 impl World {

@@ -4,7 +4,7 @@ use super::incidents::Incident;
 use super::script::{ALWAYS, forbidden, scripted};
 use super::server::DROPPED_VERSION;
 use super::world::{World, ready};
-use crate::operator::json::{items, text};
+use crate::json::{items, text};
 use serde_json::{Value, json};
 use std::prelude::rust_2024::*;
 

@@ -4,7 +4,7 @@ use super::app::HOME;
 use super::script::{Call, apply, scripted};
 use super::server::{Id, Kind};
 use super::world::World;
-use crate::operator::children::Child;
+use crate::children::Child;
 use crate::reconcile::Request;
 
 #[test]

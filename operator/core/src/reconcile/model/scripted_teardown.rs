@@ -5,7 +5,7 @@ use super::incidents::Incident::{Failover, Restore, ToggleMembership};
 use super::script::{Call, scripted};
 use super::server::{Id, Kind};
 use super::world::{Setup, World};
-use crate::operator::children::Child;
+use crate::children::Child;
 use std::prelude::rust_2024::*;
 
 fn password() -> Id {

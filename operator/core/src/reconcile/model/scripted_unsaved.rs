@@ -6,8 +6,8 @@ use super::incidents::Incident::{BlockCleanup, Delete, Edit, ToggleMembership};
 use super::script::{ALWAYS, Call, forbidden, scripted, status};
 use super::server::{Id, Kind};
 use super::world::{Setup, World};
-use crate::operator::children::Child;
-use crate::time::Duration;
+use crate::children::Child;
+use informer_core::time::Duration;
 use serde_json::{Value, json};
 use std::prelude::rust_2024::*;
 

@@ -1,14 +1,15 @@
 //! [`Server`]: an API server with versions, preconditions and field ownership. Maps are merged, and lists are atomic.
 
-use crate::object::{Key, Resource};
-use crate::operator::children::Refusal;
-use crate::operator::json::{items, members, merge, text};
+use crate::children::Refusal;
+use crate::json::{items, members, merge, text};
 use crate::reconcile::{CLAIMS, DriverError, ErrorClass, Failure};
-use crate::wire::{Status, rfc3339};
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::rc::Rc;
 use core::any::Any;
 use core::fmt;
+use informer_core::__private::wire::rfc3339;
+use informer_core::object::{Key, Resource};
+use informer_core::wire::Status;
 use serde_json::{Value, json};
 use std::format;
 use std::prelude::rust_2024::*;
@@ -60,9 +61,7 @@ impl Kind {
             Kind::Service => Resource::namespaced("", "v1", "services", "Service"),
             Kind::Secret => Resource::namespaced("", "v1", "secrets", "Secret"),
             Kind::NetworkPolicy => Resource::namespaced("networking.k8s.io", "v1", "networkpolicies", "NetworkPolicy"),
-            Kind::Namespace => {
-                Resource { namespaced: false, ..Resource::namespaced("", "v1", "namespaces", "Namespace") }
-            }
+            Kind::Namespace => Resource::cluster("", "v1", "namespaces", "Namespace"),
             Kind::Database => Resource::namespaced("example.org", "v1", "databases", "Database"),
             Kind::Claim => CLAIMS,
             Kind::ClusterRole => Resource::cluster("rbac.authorization.k8s.io", "v1", "clusterroles", "ClusterRole"),

@@ -7,7 +7,7 @@ use super::reconciler::Mishap;
 use super::rollouts::{NEXT, broken};
 use super::server::Kind;
 use super::world::{HOUR, REPAIR_SECONDS, Setup, World};
-use crate::operator::rollout::RolloutPhase;
+use crate::rollout::RolloutPhase;
 use alloc::vec::Vec;
 
 const TYPO: Incident = WrongEdit(Flaw::NeverReady);

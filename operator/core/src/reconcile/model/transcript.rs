@@ -5,12 +5,12 @@
 
 use super::driver::Run;
 use super::server::Kind;
-use crate::controller::Verdict;
+use crate::children::{ApplyRequest, Deletion, Dependents, PatchFormat, Purpose};
 use crate::controller::echoes::StatusChange;
-use crate::object::{Key, Resource};
-use crate::operator::children::{ApplyRequest, Deletion, Dependents, PatchFormat, Purpose};
 use crate::reconcile::{Cached, Caches, ChildEffect, Failure, Limitation, Notice, PODS, Request};
-use crate::time::Duration;
+use informer_core::controller::Verdict;
+use informer_core::object::{Key, Resource};
+use informer_core::time::Duration;
 use serde_json::{Value, json};
 use std::format;
 use std::prelude::rust_2024::*;
@@ -162,6 +162,7 @@ pub(super) fn verdict(verdict: &Verdict) -> String {
         Verdict::Panicked(message) => format!("END panicked {}", json!(message)),
         Verdict::Unanswered => "END dropped".into(),
         Verdict::CutShort(timeout) => format!("END timed out after {}", seconds(*timeout)),
+        _ => unreachable!("the model does not know {verdict:?}"),
     }
 }
 

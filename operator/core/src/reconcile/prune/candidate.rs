@@ -1,8 +1,8 @@
 //! [`PruneCandidate`]: an unwanted object, the [`PruneAction`] about it, and what the user hears if it is kept.
 
+use crate::Readiness;
+use crate::children::{Leftover, Prunable, Retention, Stored};
 use crate::controller::ending::WAITING_INTERVAL;
-use crate::operator::Readiness;
-use crate::operator::children::{Leftover, Prunable, Retention, Stored};
 use crate::reconcile::{ChildRef, Machine, Notice};
 use alloc::collections::VecDeque;
 use alloc::format;

@@ -1,9 +1,9 @@
 //! The questions about one object that several steps of pruning ask.
 
 use super::candidate::PruneCandidate;
-use crate::object::Key;
 use crate::reconcile::children::is_same_resource;
 use crate::reconcile::{ChildRef, Machine};
+use informer_core::object::Key;
 
 /// True if the reconciler wants this object, through any of the informers that hold its resource.
 pub(super) fn is_wanted(machine: &Machine<'_>, kind: usize, key: &Key) -> bool {

@@ -1,7 +1,7 @@
 //! The checks before pruning removes anything. A reconciler that has seen outdated inputs may have left out a child.
 
 use super::candidate::Scope;
-use crate::operator::children::ConfirmedParent;
+use crate::children::ConfirmedParent;
 use crate::reconcile::after_cleanup::is_last_attempt;
 use crate::reconcile::installation::is_taken_over;
 use crate::reconcile::machine::StepResult;

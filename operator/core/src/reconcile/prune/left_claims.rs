@@ -3,16 +3,16 @@
 //! For example, a release renames the claim `data` to `storage`. The workloads become ready on the new, empty claim, so
 //! nothing else would show the mistake. The old claim is found through its note, which pruning is about to remove.
 
-use crate::object::Key;
-use crate::operator::Readiness;
-use crate::operator::children::Note;
-use crate::operator::plan::ObjectName;
-use crate::operator::volumes::CLAIMS;
+use crate::Readiness;
+use crate::children::Note;
+use crate::plan::ObjectName;
 use crate::reconcile::children::is_same_resource;
 use crate::reconcile::{Machine, Notice};
+use crate::volumes::CLAIMS;
 use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::String;
+use informer_core::object::Key;
 
 /// `notes` are the names of the notes about unwanted children. They prove nothing unless each apply has finished.
 pub(super) fn warn_of_left_claims(machine: &mut Machine<'_>, notes: &BTreeSet<String>) {

@@ -4,10 +4,10 @@
 
 use super::candidate::{Candidates, Keep};
 use super::classify::is_wanted;
-use crate::object::Resource;
 use crate::reconcile::{Failure, Machine};
 use alloc::collections::BTreeSet;
 use alloc::string::String;
+use informer_core::object::Resource;
 
 pub(super) fn keep_namespace_guards(machine: &mut Machine<'_>, candidates: &mut Candidates) -> Result<(), Failure> {
     let caches = machine.caches;

@@ -3,7 +3,7 @@
 //! A *note* is an annotation of the parent that outlasts a child. It records, for example, that a Job has succeeded or
 //! that a Secret was created. Once the note is removed, a child of that name counts as new.
 
-use crate::operator::children::Note;
+use crate::children::Note;
 use crate::reconcile::Machine;
 use alloc::collections::BTreeSet;
 use alloc::string::String;

@@ -6,8 +6,8 @@
 
 use super::candidate::{Candidates, Keep, Part};
 use super::classify::namespace_of;
-use crate::controller::End;
-use crate::operator::children::{is_workload, may_name};
+use crate::End;
+use crate::children::{is_workload, may_name};
 use crate::reconcile::{ChildRef, Machine, Reconcile};
 use alloc::collections::BTreeSet;
 use alloc::string::String;

@@ -9,17 +9,17 @@
 use super::candidate::{Candidates, Keep, PruneAction, PruneCandidate};
 use super::classify::may_use;
 use super::workloads::StayingWorkload;
-use crate::object::Resource;
-use crate::operator::children::{is_built_in_group, mentions, requires};
-use crate::operator::json::hash;
-use crate::operator::pods::Workload;
-use crate::operator::view::{PodView, metadata};
+use crate::children::{is_built_in_group, mentions, requires};
+use crate::json::hash;
+use crate::pods::Workload;
 use crate::reconcile::machine::StepResult;
 use crate::reconcile::reads::Reads;
 use crate::reconcile::{ChildRef, Machine, Request};
+use crate::view::{PodView, metadata};
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::task::{Poll, ready};
+use informer_core::object::Resource;
 use serde_json::Value;
 
 /// The last step of deciding.

@@ -6,7 +6,7 @@
 use super::candidate::{Candidates, Keep, PruneAction};
 use super::classify::{holds_data, is_replaceable_configuration, may_use};
 use super::workloads::{Dependence, StayingWorkload};
-use crate::operator::children::is_workload;
+use crate::children::is_workload;
 use crate::reconcile::{ChildRef, Failure, Machine};
 use alloc::vec::Vec;
 

@@ -1,6 +1,6 @@
 //! [`ReadSkipped`]: reads the skipped children that a filtered cache lacks. They may exist without being ours yet.
 
-use crate::operator::children::ApplyRequest;
+use crate::children::ApplyRequest;
 use crate::reconcile::machine::StepResult;
 use crate::reconcile::reads::Reads;
 use crate::reconcile::{ChildRef, Machine, Request};

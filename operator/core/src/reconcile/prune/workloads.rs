@@ -5,12 +5,12 @@
 
 use super::candidate::{Candidates, PruneAction};
 use super::classify::{is_replaceable_configuration, may_use};
-use crate::operator::children::{ApplyRequest, is_built_in_group, is_workload, names_configuration, requires};
-use crate::operator::view::{PodView, WorkloadView, condition, metadata};
+use crate::children::{ApplyRequest, is_built_in_group, is_workload, names_configuration, requires};
 use crate::reconcile::children::ObjectId;
 use crate::reconcile::machine::StepResult;
 use crate::reconcile::reads::Reads;
 use crate::reconcile::{ChildContent, ChildRef, ChildState, Failure, Machine, Procedure, Request};
+use crate::view::{PodView, WorkloadView, condition, metadata};
 use alloc::collections::BTreeSet;
 use alloc::sync::Arc;
 use alloc::vec::Vec;

@@ -34,7 +34,7 @@
 use super::baseline::{Baseline, Health};
 use super::{Blame, Case, ChildWrite, NotedChild, Notes, Position, Restarts, Role, RolloutDecision};
 use super::{Pods, RolloutEvent, RolloutPhase, SENTINELS, Trial};
-use crate::operator::children::Alteration;
+use crate::children::Alteration;
 
 impl Case<'_> {
     pub(super) fn call(&mut self, event: &RolloutEvent) -> RolloutDecision {

@@ -19,9 +19,9 @@ use super::state::{RolloutPhase, RolloutState, UNKNOWN_REVISION};
 use super::trial::Slot;
 use super::trial::{Blame, Duty, Evidence, History, Pods, Setback, Trial};
 use super::{Candidate, ChildWrite, Restarts, RolloutDecision, RolloutEnding, RolloutEvent, StoredChild};
-use crate::object::Key;
-use crate::operator::releases;
-use crate::time::Duration;
+use crate::releases;
+use informer_core::object::Key;
+use informer_core::time::Duration;
 use position::Position;
 
 /// How many of the first parents to succeed are [sentinels](Role::Sentinel).

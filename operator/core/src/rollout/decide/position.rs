@@ -1,6 +1,6 @@
 //! [`Position`]: where a parent stands towards the operator's revision, and so whether it has to ask for a slot.
 
-use crate::operator::rollout::{Candidate, RolloutPhase, RolloutRules};
+use crate::rollout::{Candidate, RolloutPhase, RolloutRules};
 
 #[derive(Clone, Copy)]
 pub(super) enum Position {

@@ -20,7 +20,7 @@ use super::{
     Blame, Case, Duration, Duty, Evidence, Notes, Pods, Role, RolloutDecision, RolloutEnding, RolloutPhase, Trial,
 };
 use super::{RolloutState, SENTINELS, Slot, UNKNOWN_REVISION};
-use crate::operator::readiness::Readiness;
+use crate::readiness::Readiness;
 use alloc::format;
 
 /// A row of the module's table.

@@ -2,8 +2,8 @@
 //! Its `notes` describe it as it was when it began to wait.
 
 use super::{Case, ChildWrite, Notes, RolloutDecision, RolloutEvent, RolloutPhase};
-use crate::operator::children::Alteration;
-use crate::operator::readiness::Readiness;
+use crate::children::Alteration;
+use crate::readiness::Readiness;
 use alloc::format;
 use alloc::string::String;
 use core::num::NonZeroU64;

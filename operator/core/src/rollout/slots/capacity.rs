@@ -11,7 +11,7 @@
 
 use super::reservations::Reservations;
 use super::{Census, Key, Role, RolloutPhase};
-use crate::operator::rollout::trial::Slot;
+use crate::rollout::trial::Slot;
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
@@ -20,7 +20,7 @@ const LARGEST_SHARE: usize = 10;
 
 /// The order in which waiting parents get a slot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(in crate::operator::rollout) enum Rank {
+pub(in crate::rollout) enum Rank {
     /// A canary that is ready, and has failed neither in its reconciles nor in an earlier slot.
     Canary,
     /// It has failed at an earlier revision, of which this one may be the correction.

@@ -8,11 +8,11 @@ pub(super) use capacity::Rank;
 
 use super::census::{Census, ParentCache, Role};
 use super::{Candidate, RolloutPhase, RolloutRules, RolloutState};
-use crate::object::Key;
-use crate::time::Duration;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use capacity::{Capacity, Waiter};
+use informer_core::object::Key;
+use informer_core::time::Duration;
 use reservations::Reservations;
 
 /// How long the others wait for an unseen or invited parent, whose reconcile may hang. Time in the work queue is extra.

@@ -4,10 +4,10 @@
 //! later version shows whether it has happened. Until the cache has one, the reservation counts, even after a timeout.
 
 use super::{Candidate, ParentCache, Role};
-use crate::object::{Key, Version};
 use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
+use informer_core::object::{Key, Version};
 
 #[derive(Default)]
 pub(super) struct Reservations(BTreeMap<Key, Reservation>);

@@ -118,7 +118,7 @@ fn rollback_reads_the_sentinels_for_a_ready_parent_and_no_pods_for_an_unready_on
 #[test]
 fn revision_that_has_never_worked_is_no_way_back() {
     for seed in 0..2_000 {
-        let mut rng = crate::rng::Rng::new(seed);
+        let mut rng = informer_core::rng::Rng::new(seed);
         let mut case = Fixture::new("v1");
         let mut worked = vec!["v1"];
         // The revision that has last written the children.

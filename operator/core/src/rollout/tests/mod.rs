@@ -16,15 +16,15 @@ use super::notes::{NotedChild, Notes, RefusedWrite};
 use super::trial::Slot;
 use super::trial::{Blame, Duty, Evidence, History, Pods, Setback, Trial};
 use super::*;
-use crate::object::{Key, Resource, Version};
-use crate::operator::children::Alteration;
-use crate::operator::json::{items, merge, text};
-use crate::operator::readiness::Readiness;
-use crate::time::Duration;
+use crate::children::Alteration;
+use crate::json::{items, merge, text};
+use crate::readiness::Readiness;
 use alloc::string::String;
 use alloc::vec::Vec;
 use alloc::{format, vec};
 use core::cell::Cell;
+use informer_core::object::{Key, Resource, Version};
+use informer_core::time::Duration;
 use serde_json::{Value, json};
 
 const SET: Resource = Resource::namespaced("apps", "v1", "statefulsets", "StatefulSet");
@@ -181,7 +181,7 @@ impl Fixture {
         conditions.retain(|condition| condition["type"] != "Ready");
         conditions.push(json!({
             "type": "Ready", "status": status, "reason": reason, "observedGeneration": 1,
-            "lastTransitionTime": crate::wire::rfc3339(self.now),
+            "lastTransitionTime": informer_core::__private::wire::rfc3339(self.now),
         }));
     }
 

@@ -1,8 +1,8 @@
 //! Creating the deleted child of a waiting parent from its last state.
 
 use super::*;
-use crate::object::{DynamicObject, Obj, Object};
-use crate::operator::children::{Parent, restoration};
+use crate::children::{Parent, restoration};
+use informer_core::object::{DynamicObject, Obj, Object};
 
 fn restored(deleted: &Value, resource: &Resource) -> Option<Value> {
     let json = br#"{"metadata": {"namespace": "ns", "name": "db", "uid": "u", "resourceVersion": "5"}}"#;

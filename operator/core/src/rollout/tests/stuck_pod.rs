@@ -19,7 +19,7 @@ fn set(update: &str) -> Value {
 
 /// `Ready` has had this status since `seconds` after the Pod's start.
 fn pod(ordinal: u32, revision: &str, ready: &str, seconds: u64) -> Value {
-    let time = |seconds| crate::wire::rfc3339(1_000 + seconds);
+    let time = |seconds| informer_core::__private::wire::rfc3339(1_000 + seconds);
     json!({
         "metadata": {
             "name": format!("db-{ordinal}"), "labels": {"controller-revision-hash": revision},

@@ -3,7 +3,7 @@
 use super::{ManagerCore, ManagerError, ManagerHandle, StopReason};
 use crate::operators::testing::AnyFactory;
 use informer_core::Key;
-use informer_core::leader::Timing;
+use informer_operator::leader::Timing;
 use std::time::Duration;
 
 /// Receives the result of `Manager::run`.

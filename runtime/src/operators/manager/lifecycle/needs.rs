@@ -7,9 +7,9 @@ use crate::operators::leader::LEASES;
 use crate::operators::leader::host::Host;
 use crate::operators::manager::needs::{NeedsCheck, inspect};
 use crate::operators::plan::PlanLog;
-use informer_core::__private::needs::{Findings, Needs, Severity};
 use informer_core::Escaped;
-use informer_core::operator::{CheckReport, Need};
+use informer_operator::__private::needs::{Findings, Needs, Severity};
+use informer_operator::{CheckReport, Need};
 
 impl ManagerCore {
     /// Implements `Manager::check`.

@@ -13,7 +13,7 @@ use crate::operators::manager::exit::{ManagerError, StopReason};
 use crate::operators::manager::progress::ProgressLine;
 use crate::operators::plan::{PlanEntry, PlanLog};
 use crate::operators::sharding::{ManagedFactory, ShardGroup};
-use informer_core::controller::Plan;
+use informer_operator::Plan;
 use std::mem;
 use std::time::{Duration, Instant};
 

@@ -34,8 +34,8 @@ use crate::base::sync::{Arc, deadline};
 use crate::operators::manager::exit::{ManagerError, StopReason};
 use crate::operators::manager::task::RunWhen;
 use crate::operators::sharding::ShardGroup;
-use informer_core::__private::leader::{ABORT_TIMEOUT, Activity, TermAction};
-use informer_core::leader::Input;
+use informer_operator::__private::leader::{ABORT_TIMEOUT, Activity, TermAction};
+use informer_operator::leader::Input;
 use std::mem;
 use std::time::Instant;
 

@@ -18,9 +18,9 @@ use crate::informers::informer::Round;
 use crate::operators::controller::Barrier;
 use crate::operators::manager::exit::ManagerError;
 use crate::operators::manager::task::RunWhen;
-use informer_core::__private::leader::{Activity, TermAction};
 use informer_core::Escaped;
-use informer_core::leader::Input;
+use informer_operator::__private::leader::{Activity, TermAction};
+use informer_operator::leader::Input;
 use std::time::Instant;
 
 /// What the manager does after it has advanced its term.

@@ -6,8 +6,8 @@ use crate::base::guard;
 use crate::base::sync::atomic::{AtomicBool, Ordering};
 use crate::base::sync::{Mutex, OnceLock};
 use crate::client::api::RequestReport;
-use informer_core::__private::needs::{Access, Needs, Permission, Severity};
 use informer_core::Escaped;
+use informer_operator::__private::needs::{Access, Needs, Permission, Severity};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Outside a test nothing takes the entries, so they are bounded.

@@ -14,8 +14,8 @@ use crate::base::sync::atomic::{AtomicBool, Ordering};
 use crate::base::sync::{Arc, Mutex, Signal};
 use crate::operators::leader::host::Host;
 use crate::operators::manager::handle::ManagerHandle;
-use informer_core::__private::needs::{Access, Findings, KindUse, Severity, Usage};
 use informer_core::Escaped;
+use informer_operator::__private::needs::{Access, Findings, KindUse, Severity, Usage};
 use std::collections::BTreeSet;
 use std::time::Duration;
 

@@ -3,10 +3,10 @@
 use crate::base::error::Error;
 use crate::client::api::Operation;
 use crate::operators::leader::host::Host;
-use informer_core::__private::needs::{
+use informer_core::wire::Verb;
+use informer_operator::__private::needs::{
     Access, Differences, ExpectedVersion, Findings, Needs, Permission, RulesReview, Served, Severity, Suspect, Usage,
 };
-use informer_core::wire::Verb;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

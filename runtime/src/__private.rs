@@ -4,7 +4,6 @@
 mod operators;
 
 pub use crate::base::observe::panics::PanicSite;
-pub use crate::base::observe::trace::{CacheLookup, Reconciled, StatedChild};
 pub use crate::base::sync::stack::{stack_size, stack_size_for_many};
 pub use crate::client::api::execution::{CANCEL_POLL, Cancellation};
 pub use crate::client::api::plan_hook::PlanSwitch;
@@ -17,7 +16,6 @@ pub use crate::client::transport::socket_option::unless_reset;
 pub use crate::client::transport::tcp_options::configure_tcp_with_pings;
 pub use crate::client::transport::tls::provider::default_crypto_provider;
 pub use crate::informers::factory::save::{AfterSave, SaveWait};
-pub use crate::informers::factory::supervisor::is_sharded;
 pub use crate::informers::factory::waits::{CatchUpWait, SyncWait, Wait, block_on_wait};
 pub use crate::informers::handler::with_filter;
 pub use crate::informers::informer::condition::ConditionWait;
@@ -50,8 +48,15 @@ pub fn client_settings(config: &Config) -> ClientSettings {
 }
 
 /// Makes the adapter's client available to the factory's reconcilers.
+#[cfg(feature = "operator")]
 pub fn with_factory_client(options: FactoryOptions, client: impl Any + Send + Sync) -> FactoryOptions {
     FactoryOptions { client: Some(Arc::new(client)), ..options }
+}
+
+/// Without reconcilers, nothing needs the client.
+#[cfg(not(feature = "operator"))]
+pub fn with_factory_client(options: FactoryOptions, _client: impl Any + Send + Sync) -> FactoryOptions {
+    options
 }
 
 /// Lets a factory that has started run a further driver by itself.

@@ -4,8 +4,6 @@
 //! `informer-tokio` or `informer-blocking`, which adds sockets, a clock, and threads or tasks, and re-exports what they need.
 #![forbid(unsafe_code)]
 #![cfg_attr(docsrs, feature(doc_cfg))]
-// Lower layers have hooks that only operators call. A build with that feature still finds unused code.
-#![cfg_attr(not(feature = "operator"), allow(dead_code, unreachable_pub, unused_imports))]
 
 #[doc(hidden)]
 pub mod __private;
@@ -13,6 +11,8 @@ pub mod adapters;
 pub mod base;
 pub mod client;
 pub mod informers;
+#[cfg(feature = "metrics")]
+mod metrics;
 #[cfg(feature = "operator")]
 pub mod operators;
 #[cfg(all(test, shuttle))]

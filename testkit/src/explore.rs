@@ -38,7 +38,7 @@ use crate::cluster::{Cluster, is_real_wanted};
 use crate::error::{BoxError, Error};
 use crate::operator::install_definitions;
 use informer_runtime::__private::{AnyManager, AnyOperator};
-use informer_runtime::operators::testing::AnyFactory;
+use informer_runtime::informers::factory::any_factory::AnyFactory;
 use invariant::Invariant;
 use plan::Plan;
 use replica::Replica;

@@ -1,5 +1,7 @@
 //! The plumbing of controllers, managers and operators.
 
+pub use crate::base::observe::trace::{CacheLookup, Reconciled, StatedChild};
+pub use crate::informers::factory::supervisor::is_sharded;
 use crate::operators::controller::ControllerBuilder;
 pub use crate::operators::controller::calls::{apply_child, delete_children, may_roll_out, save_status};
 pub use crate::operators::controller::context::context_controller;

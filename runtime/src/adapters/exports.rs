@@ -73,7 +73,7 @@ pub mod monitoring {
     pub use crate::base::observe::{Awaited, ChildAction, ChildChange, Gate, Observed, Observer};
     pub use crate::informers::informer::{Health, InformerHealth};
     #[cfg(feature = "metrics")]
-    pub use crate::operators::metrics::MetricsCollector;
+    pub use crate::metrics::MetricsCollector;
     pub use crate::{Behind, Lagging};
     pub use informer_core::Escaped;
     pub use informer_core::controller::{Counts, Finished, Overdue, Verdict};

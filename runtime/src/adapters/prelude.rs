@@ -5,12 +5,11 @@ pub use super::exports::objects::{LossyObjectMeta, controller_reference, set_con
 pub use super::exports::triggers::{Predicate, generation_changed, mapped};
 #[cfg(feature = "operator")]
 pub use super::exports::{
-    Child, Context, End, LeaderElection, ManagerOptions, Need, Outcome, ParentStatus, Readiness, Rollout, RunWhen,
-    Sharding,
+    Child, Context, End, LeaderElection, ManagerOptions, Need, Outcome, ParentStatus, Readiness, ReconcileError,
+    Rollout, RunWhen, Sharding,
 };
 pub use super::exports::{
     Condition, Config, DeleteOptions, DynamicObject, Error, FactoryOptions, InformerSpec, Key, LabelSelector,
-    ListOptions, Lister, Lookup, Meta, Metadata, Notification, Obj, Object, ReconcileError, Resource, ShardBy,
-    impl_object, projection,
+    ListOptions, Lister, Lookup, Meta, Metadata, Notification, Obj, Object, Resource, ShardBy, impl_object, projection,
 };
 pub use std::time::Duration;

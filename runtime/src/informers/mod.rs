@@ -5,4 +5,6 @@ pub mod events;
 pub mod factory;
 pub mod handler;
 pub mod informer;
+#[cfg(feature = "metrics")]
+pub(crate) mod metrics;
 pub mod workqueue;

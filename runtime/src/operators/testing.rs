@@ -1,9 +1,6 @@
 //! What `informer-testkit` needs from a factory.
 
-use crate::base::error::Error;
 use crate::base::sync::Arc;
-use crate::base::sync::atomic::Ordering;
-use crate::client::config::Config;
 use crate::informers::factory::FactoryCore;
 use crate::informers::factory::supervisor::{ManagerStatus, is_sharded};
 use crate::informers::informer::AnyCache;
@@ -14,19 +11,9 @@ use informer_core::time::Time;
 use informer_core::{Key, Version};
 use std::collections::BTreeMap;
 
-/// The `Factory` of any runtime.
-pub trait AnyFactory: Clone + Send + 'static {
-    /// A factory with a new client and default options.
-    fn connect(config: Config) -> Result<Self, Error>;
-    /// Calls `start`.
-    fn start_informers(&self);
-    /// The part that all runtimes share.
-    fn core(&self) -> &FactoryCore;
-}
-
 /// True if a manager starts this factory.
 pub fn is_managed(factory: &FactoryCore) -> bool {
-    factory.supervisor.get().is_some()
+    factory.operator.supervisor.get().is_some()
 }
 
 /// True if the factory has no informer, controller or sharded controller.
@@ -54,7 +41,7 @@ pub fn with_shards<T>(factory: &FactoryCore, read: impl Fn(&FactoryCore) -> Vec<
 }
 
 fn supervisor(factory: &FactoryCore) -> Option<Arc<dyn ManagerStatus>> {
-    factory.supervisor.get()?.upgrade()
+    factory.operator.supervisor.get()?.upgrade()
 }
 
 /// A pending question to one informer's driver, and a view of its cache.
@@ -79,12 +66,12 @@ impl Probe {
 
     /// The reply, once the driver has given it or has stopped.
     pub fn result(&self) -> Option<Progress> {
-        if self.cache.status().stopped.load(Ordering::Acquire) {
+        if self.cache.status().lifecycle.has_stopped() {
             return Some(Progress { resource: None, version: String::new(), delivered: false, installed: None });
         }
         // An auxiliary informer is awaited only until it has listed or was refused.
         let status = self.cache.status();
-        if status.is_auxiliary && (status.is_refused() || !status.synced.load(Ordering::Acquire)) {
+        if status.is_auxiliary && (status.is_refused() || !status.lifecycle.has_synced()) {
             let delivered = status.is_refused();
             return Some(Progress { resource: None, version: String::new(), delivered, installed: None });
         }

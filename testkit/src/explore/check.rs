@@ -17,7 +17,7 @@ use crate::script::{Change, MAX_CHANGES};
 use informer_core::controller::Verdict;
 use informer_runtime::__private::last_reconciles;
 use informer_runtime::informers::factory::FactoryCore;
-use informer_runtime::operators::testing::AnyFactory;
+use informer_runtime::informers::factory::any_factory::AnyFactory;
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 

@@ -9,7 +9,7 @@ use crate::error::Error;
 use crate::objects::{items, key_of, text};
 use crate::state::{self, State};
 use informer_core::Resource;
-use informer_runtime::operators::testing::AnyFactory;
+use informer_runtime::informers::factory::any_factory::AnyFactory;
 use informer_sim::Server;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;

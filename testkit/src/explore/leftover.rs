@@ -16,7 +16,7 @@ use super::run::Workload;
 use super::view::{View, condition_type};
 use crate::error::Error;
 use crate::state::{CURRENT, OUTDATED};
-use informer_runtime::operators::testing::AnyFactory;
+use informer_runtime::informers::factory::any_factory::AnyFactory;
 use informer_sim::__private::Author;
 use std::collections::BTreeSet;
 

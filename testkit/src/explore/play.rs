@@ -7,7 +7,7 @@ use super::plan::{Kind, Plan};
 use super::report::Finding;
 use super::run::{Run, Stop, Workload};
 use crate::error::Error;
-use informer_runtime::operators::testing::AnyFactory;
+use informer_runtime::informers::factory::any_factory::AnyFactory;
 
 /// How a run ended.
 #[derive(Default)]

@@ -16,7 +16,7 @@ use crate::state;
 use informer_core::Resource;
 use informer_core::controller::Verdict;
 use informer_runtime::__private::{Reconciled, failing_keys, last_reconciles, reconcile_again, throttled_keys};
-use informer_runtime::operators::testing::AnyFactory;
+use informer_runtime::informers::factory::any_factory::AnyFactory;
 use informer_sim::__private::{Write, client_log};
 use informer_sim::{CallId, Fault, Input, Server};
 use serde_json::json;

@@ -12,7 +12,7 @@ use super::run::{Run, Workload};
 use super::{deletes, leftover, warnings};
 use crate::error::Error;
 use informer_runtime::__private::FailingKey;
-use informer_runtime::operators::testing::AnyFactory;
+use informer_runtime::informers::factory::any_factory::AnyFactory;
 use std::collections::BTreeSet;
 
 /// Runs without a fault at the start. They show which fields differ by themselves.

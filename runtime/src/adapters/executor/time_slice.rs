@@ -4,7 +4,9 @@
 //! bound that wait, because a step can take any time.
 
 use super::task::Executor;
+#[cfg(any(feature = "operator", test))]
 use std::future::poll_fn;
+#[cfg(any(feature = "operator", test))]
 use std::pin::Pin;
 use std::time::{Duration, Instant};
 
@@ -33,6 +35,7 @@ impl TimeSlice {
     }
 
     /// Awaits `future`. The time in which it is pending does not count.
+    #[cfg(any(feature = "operator", test))]
     pub(super) fn run<F: Future>(&mut self, mut future: Pin<&mut F>) -> impl Future<Output = F::Output> {
         poll_fn(move |cx| {
             if self.running_since.is_none() {

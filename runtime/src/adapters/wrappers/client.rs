@@ -1,7 +1,6 @@
 //! The async adapters' `Client`. `Api` and most methods come from `api::adapter`.
 
 /// Defines an async adapter's `Client`, `Api` and `EventRecorder`.
-#[doc(hidden)]
 #[macro_export]
 macro_rules! async_client {
     () => {

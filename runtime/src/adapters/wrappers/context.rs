@@ -1,7 +1,6 @@
 //! The adapters' `ContextExt`.
 
 /// Defines `ContextExt` beside the adapter's `Client`. An async adapter passes `await`.
-#[doc(hidden)]
 #[macro_export]
 macro_rules! __context_ext {
     (@returns $value:ty) => { Result<$value, Error> };

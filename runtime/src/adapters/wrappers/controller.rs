@@ -2,7 +2,6 @@
 
 /// Adds the methods that all adapters share to `Controller`, which has the fields `builder`, `handle` and `factory`, and to
 /// `RunningController`, which has the field `workers`.
-#[doc(hidden)]
 #[macro_export]
 macro_rules! controller_methods {
     () => {
@@ -763,7 +762,6 @@ macro_rules! controller_methods {
 }
 
 /// Defines an async adapter's `Controller` and its `RunningController`.
-#[doc(hidden)]
 #[macro_export]
 macro_rules! async_controller {
     () => {

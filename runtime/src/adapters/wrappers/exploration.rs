@@ -1,7 +1,6 @@
 //! Lets the explorer of `informer-testkit` run the adapters' `Manager`.
 
 /// Implements `AnyManager` for the `Manager` of the enclosing module.
-#[doc(hidden)]
 #[macro_export]
 macro_rules! manager_exploration {
     (@spawn async $host:ident, $manager:ident, $on_exit:ident) => {

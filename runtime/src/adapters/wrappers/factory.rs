@@ -2,7 +2,6 @@
 
 /// Adds the methods that all adapters share to `Factory`, which has the field `inner`. The arguments are the adapter's
 /// source trait and the `Source` constructor for it.
-#[doc(hidden)]
 #[macro_export]
 macro_rules! factory_methods {
     ($source:ident, $erase:ident $(, $async:ident $await:ident)?) => {
@@ -18,7 +17,19 @@ macro_rules! factory_methods {
             use $crate::base::sync::Arc;
             use $crate::base::sync::WaitGroup;
 
-            $crate::__any_factory!();
+            impl $crate::informers::factory::any_factory::AnyFactory for Factory {
+                fn connect(config: $crate::Config) -> Result<Self, Error> {
+                    Client::connect(config).map(Factory::new)
+                }
+
+                fn start_informers(&self) {
+                    self.start();
+                }
+
+                fn core(&self) -> &$crate::informers::factory::FactoryCore {
+                    &self.inner.core
+                }
+            }
 
             impl Factory {
                 /// Creates a factory with default options. Nothing runs until [`start`](Self::start).
@@ -306,7 +317,6 @@ macro_rules! factory_methods {
 }
 
 /// Defines an async adapter's `Factory`, with extra documentation. The adapter adds `start`.
-#[doc(hidden)]
 #[macro_export]
 macro_rules! async_factory {
     ($(#[$doc:meta])*) => {

@@ -27,7 +27,6 @@
 /// ```
 ///
 /// With `mode: blocking`, the same code has no `async` and no `.await`.
-#[doc(hidden)]
 #[macro_export]
 macro_rules! informer_methods {
     (mode: async, events: $events:ident, items: $items:ident) => {
@@ -407,7 +406,6 @@ macro_rules! informer_methods {
 }
 
 /// Defines an async adapter's `Informer`: the struct, the methods that add a handler, and those of `informer_methods!`.
-#[doc(hidden)]
 #[macro_export]
 macro_rules! async_informer {
     () => {

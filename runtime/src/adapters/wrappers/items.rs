@@ -1,7 +1,6 @@
 //! The async adapters' `ItemStream`.
 
 /// Defines an async adapter's `ItemStream`.
-#[doc(hidden)]
 #[macro_export]
 macro_rules! async_item_stream {
     () => {

@@ -1,7 +1,6 @@
 //! The adapters' `Manager`.
 
 /// Defines `Manager`: `manager!(async)` or `manager!(blocking)`.
-#[doc(hidden)]
 #[macro_export]
 macro_rules! manager {
     (async) => {

@@ -11,7 +11,6 @@
 //! Inside the macros, `$crate` is this crate and `crate` is the adapter.
 #![allow(clippy::crate_in_macro_def)]
 
-mod any_factory;
 mod client;
 #[cfg(feature = "operator")]
 mod context;
@@ -37,7 +36,6 @@ mod tasks;
 /// Expands to a part of a doc example for the adapter being compiled: a `use` line, or the words that only async code has.
 ///
 /// Unlike a `///` line, the text of a `#[doc]` attribute must not start with a space, because rustdoc would show it.
-#[doc(hidden)]
 #[macro_export]
 macro_rules! doc_use {
     ($names:literal) => {

@@ -1,7 +1,6 @@
 //! The adapters' `Reconciler`.
 
 /// Defines `Controller::reconcile` and `Reconciler`, inside the module of `Controller`. An async adapter passes `Fut`.
-#[doc(hidden)]
 #[macro_export]
 macro_rules! __reconciler {
     (@returns) => { Result<End, ReconcileError> };

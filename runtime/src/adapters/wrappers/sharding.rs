@@ -1,7 +1,6 @@
 //! The adapters' `Manager::sharded`.
 
 /// Adds sharding to the `Manager` of the enclosing module.
-#[doc(hidden)]
 #[macro_export]
 macro_rules! manager_sharding {
     () => {

@@ -1,7 +1,6 @@
 //! The adapters' `RunningInformer`.
 
 /// Defines an adapter's `RunningInformer`. The arguments are its source trait and, for an async adapter, `async await`.
-#[doc(hidden)]
 #[macro_export]
 macro_rules! running_informer {
     ($source:ident $(, $async:tt $await:tt)?) => {

@@ -1,7 +1,6 @@
 //! The adapters' `Manager::add_task`, health checks and `TaskContext`.
 
 /// Adds tasks and health checks to the `Manager` of the enclosing module.
-#[doc(hidden)]
 #[macro_export]
 macro_rules! __manager_tasks {
     (async) => {

@@ -5,12 +5,12 @@ mod child_change;
 mod election;
 mod event;
 pub(crate) mod panics;
+#[cfg(feature = "operator")]
 pub(crate) mod trace;
 pub(crate) mod tracing;
 pub(crate) mod undecodable;
 
 pub use crate::base::clock::WallClock;
-#[doc(hidden)]
 pub use crate::base::clock::{AsyncRuntime, Clock, random_seed};
 pub use child_change::{ChildAction, ChildChange};
 #[cfg(feature = "operator")]
@@ -30,6 +30,7 @@ pub(crate) fn notify_observer(observer: Option<&Observer>, observed: &Observed<'
 }
 
 /// Like [`notify_observer`], but logs the event only for debugging, because another warning covers it.
+#[cfg(feature = "operator")]
 pub(crate) fn notify_observer_without_warning(observer: Option<&Observer>, observed: &Observed<'_>) {
     crate::base::observe::tracing::debug(observed);
     call_observer(observer, observed);

@@ -7,7 +7,6 @@ use crate::base::error::ConfigError;
 use crate::base::guard;
 use crate::base::observe::Observed;
 use informer_core::__private::errors::failure_cause;
-use informer_core::controller::Run;
 use informer_core::informer::Notice;
 use informer_core::reflector::{Failure, Phase};
 use informer_core::wire::Request;
@@ -81,6 +80,7 @@ pub(crate) fn observed(observed: &Observed<'_>) {
 }
 
 /// Logs an event for debugging, even if it is a failure.
+#[cfg(feature = "operator")]
 pub(super) fn debug(observed: &Observed<'_>) {
     catching_panic(|| tracing::debug!("{observed}"));
 }
@@ -111,6 +111,7 @@ pub(crate) fn attempt_failed(attempt: &FailedAttempt<'_>) {
 }
 
 /// Logs a warning that no observer receives.
+#[cfg(feature = "operator")]
 pub(crate) fn log_warning(message: std::fmt::Arguments<'_>) {
     catching_panic(|| tracing::warn!("{}", Escaped(&message)));
 }
@@ -199,7 +200,8 @@ impl Span {
         Span(span.unwrap_or_else(|_| tracing::Span::none()))
     }
 
-    pub(crate) fn reconcile(controller: &str, run: &Run, trigger: &str) -> Self {
+    #[cfg(feature = "operator")]
+    pub(crate) fn reconcile(controller: &str, run: &informer_core::controller::Run, trigger: &str) -> Self {
         let key = run.key().as_str();
         let attempt = run.attempt();
         let span = guard::call(|| tracing::info_span!("reconcile", controller, key, attempt, trigger));

@@ -35,9 +35,7 @@
 //! thread.join().unwrap();
 //! ```
 
-#[doc(hidden)]
 pub mod deferred_spawn;
-#[doc(hidden)]
 pub mod mailbox;
 #[cfg(all(test, shuttle))]
 mod schedules;
@@ -264,7 +262,6 @@ impl Signal {
 
     /// Like [`wait_past`](Self::wait_past), for a thread that consumes a queue. It first lets other threads run, so that a
     /// busy producer on the same processor adds several items instead of waking it for each one.
-    #[doc(hidden)]
     pub fn wait_for_work(&self, seen: u64, deadline: Option<Instant>) {
         std::thread::yield_now();
         self.wait_past(seen, deadline);

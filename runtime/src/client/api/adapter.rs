@@ -56,7 +56,6 @@ pub mod __private {
 }
 
 /// Defines `Api`, `EventRecorder` and the shared methods of `Client`.
-#[doc(hidden)]
 #[macro_export]
 macro_rules! client_api {
     (blocking) => { $crate::client_api!(@define); };

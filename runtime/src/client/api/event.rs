@@ -3,10 +3,12 @@
 use super::operation::Operation;
 use super::options::PatchType;
 use super::verbs::Verbs;
+#[cfg(feature = "operator")]
 use crate::base::clock::{random_seed, system_wall_clock};
 use crate::base::error::Error;
 use informer_core::__private::wire::rfc3339;
 use informer_core::object::Meta;
+#[cfg(feature = "operator")]
 use informer_core::object::OwnerReference;
 use informer_core::{DynamicObject, Key, Object, Resource};
 use serde::Serialize;
@@ -71,6 +73,7 @@ impl Event {
     }
 
     /// A warning about the object that `owner` names.
+    #[cfg(feature = "operator")]
     pub(crate) fn warning(owner: &OwnerReference, namespace: &str, reason: &str, action: &str, note: &str) -> Self {
         let OwnerReference { api_version, kind, name, uid, .. } = owner.clone();
         let regarding = Regarding { api_version, kind, namespace: namespace.into(), name, uid };
@@ -123,6 +126,7 @@ impl Reporter {
     }
 
     /// Creates an Event that has happened once, just now. `namespace` replaces that of its object.
+    #[cfg(feature = "operator")]
     pub(crate) fn create(&self, event: &Event, namespace: Option<&str>) -> Result<Operation<DynamicObject>, Error> {
         let now = system_wall_clock();
         let seen = Occurrences { id: random_seed(), count: 1, first: now, last: now };

@@ -68,16 +68,6 @@ impl<'a, T: Object> FinalizerEdit<'a, T> {
         Self::new(verbs, object, name, Goal::Add)
     }
 
-    /// Like [`add`](Self::add), for the finalizer of a `Reconciler`.
-    pub(crate) fn add_declared(verbs: &'a Verbs, object: &'a Obj<T>, name: &'a str) -> Self {
-        FinalizerEdit { is_declared: true, ..Self::add(verbs, object, name) }
-    }
-
-    /// Also adds an annotation, whose name needs no escaping in a JSON pointer.
-    pub(crate) fn with_annotation(self, name: &'a str, value: &'a str) -> Self {
-        FinalizerEdit { annotation: Some((name, value)), ..self }
-    }
-
     /// Finds out whether the object on the server still has the finalizer. It counts as absent if a deletion was undone.
     pub fn check(verbs: &'a Verbs, object: &'a Obj<T>, name: &'a str) -> Self {
         Self::new(verbs, object, name, Goal::Check)
@@ -250,6 +240,19 @@ impl<'a, T: Object> FinalizerEdit<'a, T> {
                 json!({"op": "add", "path": MAP, "value": {name: value}}),
             ],
         }
+    }
+}
+
+#[cfg(feature = "operator")]
+impl<'a, T: Object> FinalizerEdit<'a, T> {
+    /// Like [`add`](Self::add), for the finalizer of a `Reconciler`.
+    pub(crate) fn add_declared(verbs: &'a Verbs, object: &'a Obj<T>, name: &'a str) -> Self {
+        FinalizerEdit { is_declared: true, ..Self::add(verbs, object, name) }
+    }
+
+    /// Also adds an annotation, whose name needs no escaping in a JSON pointer.
+    pub(crate) fn with_annotation(self, name: &'a str, value: &'a str) -> Self {
+        FinalizerEdit { annotation: Some((name, value)), ..self }
     }
 }
 

@@ -2,7 +2,6 @@
 //!
 //! Each verb builds an [`Operation`], which an adapter's `Client::execute` sends.
 
-#[doc(hidden)]
 pub mod adapter;
 pub(crate) mod altered_caches;
 pub(crate) mod body;
@@ -42,18 +41,18 @@ pub use condition::set_condition;
 pub use delete_options::{DeleteOptions, Preconditions, PropagationPolicy};
 pub use deletion::Deletion;
 pub use discovery::{ApiResource, Discovery, DiscoveryFailure, ResolveError};
+#[cfg(feature = "operator")]
 pub(crate) use event::micro_time;
 pub use list::{ListOptions, ObjectList};
 pub use operation::Operation;
 pub use options::{FieldValidation, PatchType};
-#[doc(hidden)]
 pub use report::{RequestHook, RequestReport, Written};
 pub use request::ApiRequest;
 pub use scale::Scale;
 pub(crate) use scope::current as current_scope;
-#[doc(hidden)]
 pub use scope::{RequestScope, with_scope};
 pub use settings::DEFAULT_TIMEOUT;
+#[cfg(feature = "operator")]
 pub(crate) use tracked_write::{WriteCallback, WriteOutcome, WriteTarget};
 
 #[cfg(test)]

@@ -67,6 +67,14 @@ impl<R> Operation<R> {
         Operation { request: self.request.accepting_whole_objects(), decode: ApiRequest::read_json }
     }
 
+    /// The request.
+    pub fn request(&self) -> &ApiRequest {
+        &self.request
+    }
+}
+
+#[cfg(feature = "operator")]
+impl<R> Operation<R> {
     /// Decodes the body of a successful response to the [undecoded](Self::undecoded) request.
     pub(crate) fn decoder(&self) -> impl Fn(&[u8]) -> Result<R, Error> + use<R> {
         let request = self.request.clone();
@@ -77,11 +85,6 @@ impl<R> Operation<R> {
     /// For a request of the library's own.
     pub(crate) fn undecoded(self) -> Operation<Vec<u8>> {
         Operation { request: ApiRequest { is_internal: true, ..self.request }, decode: UNDECODED }
-    }
-
-    /// The request.
-    pub fn request(&self) -> &ApiRequest {
-        &self.request
     }
 }
 

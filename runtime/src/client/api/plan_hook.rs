@@ -39,6 +39,7 @@ pub(crate) trait PlannedCall: Send + Sync {
 /// What follows a response.
 pub(crate) enum Next {
     /// Send this dry run.
+    #[cfg_attr(not(feature = "operator"), expect(dead_code, reason = "plans create it"))]
     Write(Box<ApiRequest>),
     /// Return the response to the caller, with this body if there is one.
     Return(Option<Vec<u8>>),
@@ -52,6 +53,7 @@ pub(crate) enum Next {
 pub struct PlanSwitch(Mutex<Option<Arc<dyn PlanHook>>>);
 
 impl PlanSwitch {
+    #[cfg(feature = "operator")]
     pub(crate) fn turn_on(&self, plan: Arc<dyn PlanHook>) {
         *self.0.lock() = Some(plan);
     }

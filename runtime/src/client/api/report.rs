@@ -16,6 +16,7 @@ pub type RequestHook = Arc<dyn Fn(&RequestReport) + Send + Sync>;
 /// One finished request.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
+#[cfg_attr(not(feature = "operator"), expect(dead_code, reason = "controllers read the private fields"))]
 pub struct RequestReport {
     /// The HTTP method.
     pub method: &'static str,
@@ -38,6 +39,7 @@ pub struct RequestReport {
 /// The object that a request wrote.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
+#[cfg_attr(not(feature = "operator"), expect(dead_code, reason = "controllers read the private fields"))]
 pub struct Written {
     /// The object's resource.
     pub resource: Resource,

@@ -9,6 +9,7 @@ use serde::de::IgnoredAny;
 use std::sync::Arc;
 
 /// The collection that a write goes to.
+#[cfg_attr(not(feature = "operator"), expect(dead_code, reason = "controllers read the fields"))]
 pub struct WriteTarget {
     pub(crate) server: Arc<str>,
     pub(crate) group: String,
@@ -110,6 +111,7 @@ fn is_empty_list(body: &[u8]) -> bool {
 }
 
 /// The segments of a request target, of which missing ones are empty. Raw requests have nothing else to go by.
+#[cfg_attr(not(feature = "operator"), expect(dead_code, reason = "controllers read the fields"))]
 pub(crate) struct TargetPath<'a> {
     pub(crate) group: &'a str,
     pub(crate) version: &'a str,

@@ -47,6 +47,7 @@ impl Verbs {
     }
 
     /// If the list `may_be_stale`, the server takes it from its cache.
+    #[cfg(feature = "operator")]
     pub(crate) fn list_unpaged<T: Object>(
         &self,
         namespace: &str,

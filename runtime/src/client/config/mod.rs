@@ -257,6 +257,7 @@ impl Config {
     }
 
     /// An offline configuration on which an operator that runs in `namespace` can be declared.
+    #[cfg(feature = "operator")]
     pub(crate) fn for_declarations(namespace: &str) -> Self {
         Config { accepts_declarations: true, ..Config::offline().with_namespace(namespace) }
     }

@@ -158,13 +158,11 @@ impl Outgoing {
 
     /// Checks the write fences. Must be called right before the request is written to a connection. On an error, it
     /// must not be written.
-    #[doc(hidden)]
     pub fn before_send(&self) -> Result<(), Fault> {
         self.gate.as_ref().map_or(Ok(()), |gate| gate.pass())
     }
 
     /// Reports the warnings among the headers of this request's response.
-    #[doc(hidden)]
     pub fn report_warnings<'h>(&self, headers: impl IntoIterator<Item = (&'h str, &'h [u8])>) {
         self.warnings.report(headers);
     }

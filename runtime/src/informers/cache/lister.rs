@@ -3,6 +3,7 @@
 //! This wraps [`informer_core::lister`] in a lock that is held only for the lookup. User code, such as reading labels,
 //! runs after the lock is released, and the handles of a large result are not cloned under it.
 
+#[cfg(feature = "operator")]
 use crate::base::observe::trace::note_lookup;
 use crate::base::sync::Arc;
 use crate::informers::cache::page_views::ListScope;
@@ -88,6 +89,7 @@ impl<T> Lister<T> {
     pub fn get(&self, key: &Key<impl AsRef<str>>) -> Option<Obj<T>> {
         let scope = self.scope();
         let object = self.store.get(key).filter(|object| scope.is_empty() || object.key().namespace() == scope);
+        #[cfg(feature = "operator")]
         note_lookup(self.store.name(), || self.store.key(key.borrowed().to_key()), object.is_some());
         object
     }
@@ -103,8 +105,12 @@ impl<T> Lister<T> {
         } else {
             Lookup::Unknown(out_of_scope(self.store.name(), key.borrowed(), "the lister has another namespace"))
         };
-        let exists = matches!(found, Lookup::Present(_) | Lookup::Undecodable(_));
-        note_lookup(self.store.name(), || self.store.key(key.borrowed().to_key()), exists);
+        #[cfg(feature = "operator")]
+        note_lookup(
+            self.store.name(),
+            || self.store.key(key.borrowed().to_key()),
+            matches!(found, Lookup::Present(_) | Lookup::Undecodable(_)),
+        );
         found
     }
 
@@ -135,6 +141,7 @@ impl<T> Lister<T> {
     /// The object called `name`: in the lister's namespace, or cluster-scoped.
     pub fn named(&self, name: &str) -> Option<Obj<T>> {
         let object = self.store.read(|store| CoreLister::new(store).namespace(self.scope()).get(name).cloned());
+        #[cfg(feature = "operator")]
         note_lookup(self.store.name(), || Key::new(self.scope(), name), object.is_some());
         object
     }

@@ -10,5 +10,4 @@ mod page_views;
 pub mod pages;
 pub(crate) mod projection;
 mod read_hooks;
-#[doc(hidden)]
 pub mod store;

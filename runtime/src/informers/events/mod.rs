@@ -37,10 +37,8 @@ mod iter;
 mod stream;
 
 use filter::Filtering;
-#[doc(hidden)]
 pub use filter::filtered;
 #[cfg(feature = "async")]
-#[doc(hidden)]
 pub use filter::filtered_async;
 pub use iter::Events;
 #[cfg(feature = "async")]

@@ -22,7 +22,7 @@ impl Expectation {
     }
 
     fn holds(&self) -> bool {
-        !self.is_withdrawn.load(Ordering::Acquire) && self.primary.ending() != Some(Ending::Requested)
+        !self.is_withdrawn.load(Ordering::Acquire) && self.primary.lifecycle.ending() != Some(Ending::Requested)
     }
 }
 

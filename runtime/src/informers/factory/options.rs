@@ -3,9 +3,8 @@
 use super::registry::InformerRegistry;
 use crate::base::clock::{AsyncRuntime, WallClock};
 use crate::base::observe::{Gate, Observer, ResponseHook};
-use crate::base::sync::{Arc, Weak};
+use crate::base::sync::Weak;
 use crate::informers::informer::InformerDefaults;
-use std::any::Any;
 
 /// The observer and the defaults of a factory's informers. Pass them to `Factory::with_options`.
 ///
@@ -42,22 +41,22 @@ pub struct FactoryOptions {
     #[doc(hidden)]
     pub async_runtime: Option<AsyncRuntime>,
     pub(crate) on_response: Option<ResponseHook>,
-    pub(crate) client: Option<AnyClient>,
+    #[cfg(feature = "operator")]
+    pub(crate) client: Option<super::AnyClient>,
     /// For a shard: the informers of its manager.
     pub(crate) parent: Weak<InformerRegistry>,
     /// Controllers wait until the manager has confirmed the caches.
     pub(crate) needs_fresh_caches: bool,
     /// Set by `ManagerOptions::standby_on_lease_loss`.
+    #[cfg(feature = "operator")]
     pub(crate) rejoins: bool,
     pub(crate) parent_shared: Weak<crate::informers::informer::FactoryShared>,
     /// Controllers keep the recent runs of each key, for the status page.
+    #[cfg(feature = "operator")]
     pub(crate) records_runs: bool,
     /// Set by [`member_cluster`](Self::member_cluster).
     pub(crate) is_member: bool,
 }
-
-/// The `Client` of an adapter.
-pub(crate) type AnyClient = Arc<dyn Any + Send + Sync>;
 
 impl FactoryOptions {
     /// Creates the default options with an observer.

@@ -30,6 +30,7 @@ impl<T: Send + Sync + 'static> Leasable for Inner<T> {
 
 impl Lease {
     /// Counts one more reference.
+    #[cfg(feature = "operator")]
     pub(crate) fn new<T: Send + Sync + 'static>(handle: &InformerHandle<T>) -> Self {
         Arc::clone(&handle.0).add();
         Lease::counted(handle)

@@ -18,5 +18,5 @@ pub(crate) trait ManagerStatus: Send + Sync {
 
 /// True if the factory's manager has a sharded controller.
 pub fn is_sharded(factory: &FactoryCore) -> bool {
-    factory.supervisor.get().and_then(|manager| manager.upgrade()).is_some_and(|manager| manager.is_sharded())
+    factory.operator.supervisor.get().and_then(|manager| manager.upgrade()).is_some_and(|manager| manager.is_sharded())
 }

@@ -107,7 +107,7 @@ impl Wait for CatchUpWait {
 
 /// True if the informer was stopped without its factory.
 fn has_left(status: &Status) -> bool {
-    status.stop_requested.load(Ordering::Acquire)
+    status.lifecycle.is_dismissed()
 }
 
 fn conclude(factory: &FactoryCore, lagging: Vec<Lagging>, timed_out: bool) -> Result<bool, Error> {

@@ -31,6 +31,7 @@ pub(crate) trait AnyChannel: Any + Send + Sync {
     /// True while the ring coalesces, because the handler has exceeded the limit of the default policy.
     fn has_overflowed(&self) -> bool;
     fn start_at(&self, position: u64);
+    #[cfg(feature = "operator")]
     fn is_drained(&self) -> bool;
     fn disconnect(&self);
     fn close(&self);
@@ -130,6 +131,7 @@ impl<T: Send + Sync + 'static> AnyChannel for Channel<T> {
         Channel::start_at(self, position);
     }
 
+    #[cfg(feature = "operator")]
     fn is_drained(&self) -> bool {
         Channel::is_drained(self)
     }

@@ -3,7 +3,6 @@
 use super::{Inner, Settings};
 use crate::base::guard::drop_catching_panic;
 use crate::base::sync::Arc;
-use crate::base::sync::atomic::Ordering;
 use crate::client::api::altered_caches::{AlteredCacheEntry, VisitCached};
 use informer_core::__private::decode::JsonOf;
 use std::panic::AssertUnwindSafe;
@@ -32,7 +31,7 @@ impl<T: Send + Sync + 'static> Inner<T> {
         let store = Arc::downgrade(&self.store);
         let status = Arc::clone(&self.status);
         let visit: VisitCached = Box::new(move |key, visit| {
-            if alteration == Alteration::UntilSynced && status.synced.load(Ordering::Acquire) {
+            if alteration == Alteration::UntilSynced && status.lifecycle.has_synced() {
                 return;
             }
             let Some(store) = store.upgrade() else { return };

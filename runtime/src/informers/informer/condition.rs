@@ -55,7 +55,7 @@ impl<T: Send + Sync + 'static, F: FnMut(Option<&Obj<T>>) -> bool> ConditionWait<
         let namespace = key.namespace().to_string();
         let watch = Arc::new(KeyWatch::new(move || match &namespaces {
             Some(namespaces) => namespaces.is_ready(&namespace),
-            None => status.synced.load(Ordering::Acquire),
+            None => status.lifecycle.has_synced(),
         }));
         // Counted first: the driver reads the count after a commit, which takes the same lock as `watch_key`.
         inner.status.waiters.fetch_add(1, Ordering::Relaxed);
@@ -116,7 +116,7 @@ impl<T: Send + Sync + 'static, F: FnMut(Option<&Obj<T>>) -> bool> ConditionWait<
         let inner = Arc::clone(&self.inner);
         let generations = [false, true].map(|is_synced| Self::signal(&inner, is_synced).generation());
         // Read before the states: a stop comes after the last change.
-        let is_stopped = inner.status.stopped.load(Ordering::Acquire);
+        let is_stopped = inner.status.lifecycle.has_stopped();
         let is_synced = self.watch.is_synced();
         // Later states wait for the next round, so that a busy object cannot postpone the timeout.
         for _ in 0..self.watch.len() {
@@ -127,7 +127,7 @@ impl<T: Send + Sync + 'static, F: FnMut(Option<&Obj<T>>) -> bool> ConditionWait<
         }
         let why = if is_stopped {
             Why::Stopped
-        } else if !inner.status.started.load(Ordering::Acquire) && !inner.status.is_manual {
+        } else if !inner.status.lifecycle.has_started() && !inner.status.is_manual {
             Why::NotStarted
         } else if timed_out {
             Why::Late

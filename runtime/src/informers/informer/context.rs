@@ -4,20 +4,16 @@ use super::defaults::InformerDefaults;
 use super::discovery_cache::SharedDiscovery;
 use super::probe_budget::LockedProbeBudget;
 use super::rollbacks::SharedRollbacks;
-use super::shard_setup::ShardSetup;
 use super::status::Status;
 use super::wakeups::Wakeups;
 use crate::base::clock::{Clock, WallClock};
 use crate::base::observe::panics::PanicLog;
-use crate::base::observe::trace::Trace;
 use crate::base::observe::tracing::RoutineFailures;
 use crate::base::observe::{Observed, Observer, ResponseHook, notify_observer};
-use crate::base::sync::{Arc, Mutex, OnceLock, Signal};
+use crate::base::sync::{Arc, Mutex, Signal};
 use crate::informers::handler::RunningHandlers;
 use crate::informers::informer::decode_pool::DecodePool;
-use informer_core::Key;
 use informer_core::time::Time;
-use std::any::Any;
 use std::time::Instant;
 
 /// The state that a factory shares with its informers and their drivers.
@@ -29,13 +25,10 @@ pub(crate) struct FactoryShared {
     pub(crate) observer: Option<Observer>,
     pub(crate) panics: Arc<PanicLog>,
     pub(crate) handlers: RunningHandlers,
-    pub(crate) trace: Trace,
     pub(crate) on_response: Option<ResponseHook>,
     pub(crate) defaults: InformerDefaults,
     /// The URL of the server.
     pub(crate) server: Arc<str>,
-    /// Set by `FactoryOptions::member_cluster`.
-    pub(crate) is_member: bool,
     /// See `Config::lists_first`.
     pub(crate) lists_first: bool,
     pub(crate) seed: u64,
@@ -49,32 +42,13 @@ pub(crate) struct FactoryShared {
     pub(crate) routine_failures: RoutineFailures,
     /// The factory of a shard has that of its manager's factory.
     pub(crate) rollbacks: Arc<SharedRollbacks>,
-    /// The values of higher layers, one of each type. The factory of a shard has those of its manager's factory.
-    pub(crate) attachments: Arc<Mutex<Vec<Arc<dyn Any + Send + Sync>>>>,
-    /// The Lease of its manager's election, or else the name of its first group of shards.
-    pub(crate) lease: Arc<OnceLock<Key>>,
     /// When an informer last came closer to its first sync. The factory of a shard has that of its manager's factory.
     pub(crate) first_list_progress: Arc<Mutex<Option<Instant>>>,
-    /// Set if the factory was created for one start of a shard.
-    pub(crate) created_in: Option<ShardSetup>,
+    #[cfg(feature = "operator")]
+    pub(crate) operator: super::operator_shared::OperatorShared,
 }
 
 impl FactoryShared {
-    /// True if this thread sets up a shard, and this factory is older than that shard.
-    pub(crate) fn outlasts_current_shard(&self) -> bool {
-        ShardSetup::current().is_some_and(|setup| self.created_in != Some(setup))
-    }
-
-    /// True if this factory is declared as a member, or has another URL than `hub`.
-    pub(crate) fn is_remote_from(&self, hub: &FactoryShared) -> bool {
-        self.is_member || self.server != hub.server
-    }
-
-    /// True if this factory is not declared as a member, and is neither `hub` nor one of the same manager.
-    pub(crate) fn may_be_undeclared_member_of(&self, hub: &FactoryShared) -> bool {
-        !self.is_member && !Arc::ptr_eq(&self.attachments, &hub.attachments)
-    }
-
     pub(crate) fn observe(&self, observed: &Observed<'_>) {
         notify_observer(self.observer.as_ref(), observed);
     }

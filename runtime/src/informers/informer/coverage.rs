@@ -89,8 +89,12 @@ impl Coverage {
 
     /// Why the informer has ended, unless the program has stopped it.
     fn unrequested_end(&self) -> Option<&'static str> {
-        let abandoned = self.status.abandoned.get().map(|cause| cause.describe());
-        abandoned.or(self.status.has_died().then_some("its driver has panicked, or its async runtime has shut down"))
+        let abandoned = self.status.lifecycle.abandoned().map(|cause| cause.describe());
+        abandoned.or(self
+            .status
+            .lifecycle
+            .has_died()
+            .then_some("its driver has panicked, or its async runtime has shut down"))
     }
 
     /// Why an informer with one watch may lack objects.
@@ -98,11 +102,11 @@ impl Coverage {
         let status = &self.status;
         if status.is_forbidden.load(Ordering::Acquire) {
             Some("the informer is forbidden")
-        } else if miss.has_list || status.synced.load(Ordering::Acquire) {
+        } else if miss.has_list || status.lifecycle.has_synced() {
             None
         } else if status.is_manual {
             Some("nothing was fed yet; call Feeder::list")
-        } else if status.started.load(Ordering::Acquire) {
+        } else if status.lifecycle.has_started() {
             Some("the informer has not synced")
         } else {
             Some("the informer is not started; call start() on the factory")

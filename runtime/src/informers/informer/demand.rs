@@ -11,6 +11,7 @@ pub(crate) type ChildTest = fn(&Encoded<'_>, &[Resource]) -> bool;
 pub(crate) enum Demand {
     All,
     /// Those that can be children of these resources. Only `manages_kind` requests this, and it gives out no handle.
+    #[cfg_attr(not(feature = "operator"), expect(dead_code, reason = "controllers create it"))]
     ChildrenOf(Vec<Resource>, ChildTest),
     /// Those that pass the user's filter.
     Filtered,

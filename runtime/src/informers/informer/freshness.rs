@@ -43,22 +43,9 @@ impl Freshness {
         self.confirmed.load(Ordering::SeqCst) >= round.0
     }
 
-    pub(super) fn skip(&self, round: Round) {
-        self.skipped.fetch_max(round.0, Ordering::SeqCst);
-    }
-
     /// True from a skipped round until the cache has caught up with it.
     pub(crate) fn is_skipped(&self) -> bool {
         self.confirmed.load(Ordering::SeqCst) < self.skipped.load(Ordering::SeqCst)
-    }
-
-    /// Notifies `listener` once, when the cache next changes, catches up or stops. Call it before reading the cache.
-    pub(crate) fn listen(&self, listener: &Arc<ChangeListener>) {
-        let mut listeners = self.listeners.lock();
-        if !listeners.iter().any(|known| known.as_ptr() == Arc::as_ptr(listener)) {
-            listeners.push(Arc::downgrade(listener));
-        }
-        self.has_listeners.store(true, Ordering::SeqCst);
     }
 
     pub(super) fn notify(&self) {
@@ -74,12 +61,29 @@ impl Freshness {
     }
 }
 
+#[cfg(feature = "operator")]
+impl Freshness {
+    pub(super) fn skip(&self, round: Round) {
+        self.skipped.fetch_max(round.0, Ordering::SeqCst);
+    }
+
+    /// Notifies `listener` once, when the cache next changes, catches up or stops. Call it before reading the cache.
+    pub(crate) fn listen(&self, listener: &Arc<ChangeListener>) {
+        let mut listeners = self.listeners.lock();
+        if !listeners.iter().any(|known| known.as_ptr() == Arc::as_ptr(listener)) {
+            listeners.push(Arc::downgrade(listener));
+        }
+        self.has_listeners.store(true, Ordering::SeqCst);
+    }
+}
+
 /// Wakes a controller's workers, and records that a cache was the cause.
 pub(crate) struct ChangeListener {
     changed: AtomicBool,
     signal: Arc<Signal>,
 }
 
+#[cfg(feature = "operator")]
 impl ChangeListener {
     pub(crate) fn new(signal: Arc<Signal>) -> Arc<Self> {
         Arc::new(ChangeListener { changed: AtomicBool::new(false), signal })

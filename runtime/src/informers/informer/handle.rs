@@ -6,7 +6,7 @@ use crate::base::error::Error;
 use crate::base::guard::lock_order::{self, Held};
 use crate::base::observe::Observer;
 use crate::base::sync::Arc;
-use crate::base::sync::atomic::{AtomicU64, Ordering};
+use crate::base::sync::atomic::AtomicU64;
 use crate::informers::cache::lister::{Index, Lister};
 use crate::informers::cache::own_writes::OwnWrites;
 use informer_core::__private::informer::has_label_index;
@@ -157,7 +157,7 @@ impl<T: Send + Sync + 'static> InformerHandle<T> {
     /// See the example on [`InformerHandle`].
     #[doc(alias = "HasSynced")]
     pub fn has_synced(&self) -> bool {
-        self.0.status.synced.load(Ordering::Acquire)
+        self.0.status.lifecycle.has_synced()
     }
 
     /// True if the informer has synced, has not stopped, and is not behind. A reconciler checks this before it reads the
@@ -248,7 +248,7 @@ impl<T: Send + Sync + 'static> InformerHandle<T> {
 
     /// True once the informer has stopped, alone or with its factory.
     pub fn is_stopped(&self) -> bool {
-        self.0.status.stopped.load(Ordering::Acquire)
+        self.0.status.lifecycle.has_stopped()
     }
 
     pub(crate) fn observer(&self) -> Option<Observer> {

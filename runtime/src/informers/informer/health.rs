@@ -110,23 +110,23 @@ impl fmt::Display for InformerHealth {
 impl Status {
     /// Since when the cache may be stale, for any reason.
     pub(super) fn degraded_since(&self, clock: Clock) -> Option<Instant> {
-        clock.at(self.health.degraded_since().into_iter().chain(self.stalled_since(clock)).min()?)
+        clock.at(self.disconnected_since().into_iter().chain(self.stalled_since(clock)).min()?)
     }
 
     /// Since when nothing runs the driver of a synced informer. A feeder updates its cache without the runtime.
     fn stalled_since(&self, clock: Clock) -> Option<Time> {
-        let needs_driver = self.synced.load(Ordering::Acquire) && !self.is_manual && self.ending().is_none();
+        let needs_driver = self.lifecycle.has_synced() && !self.is_manual && self.lifecycle.ending().is_none();
         self.heartbeat.stalled_since(clock.now()).filter(|_| needs_driver)
     }
 
     pub(crate) fn report(&self, clock: Clock) -> InformerHealth {
-        let phase = if self.stopped.load(Ordering::Acquire) { Phase::Stopped } else { *self.phase.lock() };
+        let phase = if self.lifecycle.has_stopped() { Phase::Stopped } else { *self.phase.lock() };
         let failure = self.failure.lock().clone();
         let (objects, quarantined) = self.sizes.get().map_or((0, 0), |sizes| sizes());
         InformerHealth {
             subject: self.subject.to_string(),
             phase,
-            synced: self.synced.load(Ordering::Acquire),
+            synced: self.lifecycle.has_synced(),
             not_installed: self.is_absent(),
             degraded_since: self.degraded_since(clock),
             is_stalled: self.stalled_since(clock).is_some(),

@@ -1,7 +1,12 @@
 //! [`Namespaces`]: the set of namespaces that a multi-namespace informer watches.
 
+#[cfg(feature = "operator")]
+mod controllers;
+
+#[cfg(feature = "operator")]
+pub(crate) use controllers::NamespaceGuard;
+
 use super::context::FactoryShared;
-use super::freshness::Round;
 use super::status::Status;
 use crate::base::error::Error;
 use crate::base::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -73,7 +78,7 @@ impl Namespaces {
     }
 
     fn check_running(&self) -> Result<(), Error> {
-        if self.0.status.stopped.load(Ordering::Acquire) { Err(Error::Stopped) } else { Ok(()) }
+        if self.0.status.lifecycle.has_stopped() { Err(Error::Stopped) } else { Ok(()) }
     }
 }
 
@@ -125,9 +130,11 @@ pub(crate) enum SetKind {
     /// It starts with these, and a [`Namespaces`] handle changes them.
     Editable(BTreeSet<String>),
     /// They never change.
+    #[cfg_attr(not(feature = "operator"), expect(dead_code, reason = "controllers create it"))]
     Fixed(BTreeSet<String>),
     /// It watches the whole cluster, or, if that is forbidden, [follows](NamespaceSet::add_follower) the set that has this name in
     /// the registry.
+    #[cfg_attr(not(feature = "operator"), expect(dead_code, reason = "controllers create it"))]
     Fallback(String),
 }
 
@@ -175,6 +182,7 @@ struct Entry {
     guards: usize,
     status: NamespaceStatus,
     /// The highest rounds of catching up that this namespace was asked for, and has completed.
+    #[cfg(feature = "operator")]
     requested: u64,
     confirmed: u64,
 }
@@ -189,13 +197,6 @@ impl State {
         } else {
             self.entries.get(namespace).is_some_and(is_ready)
         }
-    }
-
-    fn guards(&mut self, namespace: &str) -> &mut usize {
-        if namespace.is_empty() || self.cluster_wide.is_some() {
-            return &mut self.guards_of_all;
-        }
-        &mut self.entries.get_mut(namespace).expect("a guarded namespace stays in the set").guards
     }
 
     fn wanted(&self) -> impl Iterator<Item = String> {
@@ -282,23 +283,6 @@ impl NamespaceSet {
         result
     }
 
-    /// Gives `set` the same namespaces from now on, and holds the `lease` of its informer until this informer stops.
-    pub(crate) fn add_follower(&self, set: Arc<NamespaceSet>, lease: Box<dyn Send>) {
-        let mut state = self.state.lock();
-        // A stop sets its flag before it takes the followers, so either it finds this one or the flag is seen here.
-        if self.status.stopped.load(Ordering::Acquire) {
-            return;
-        }
-        let is_replaced =
-            |known: &mut Follower| Arc::ptr_eq(&known.set, &set) || known.set.status.stopped.load(Ordering::Acquire);
-        let replaced: Vec<_> = state.followers.extract_if(.., is_replaced).collect();
-        state.followers.push(Follower { set, _lease: lease });
-        state.update_followers();
-        drop(state);
-        drop(replaced);
-        self.shared.drivers.wake_all(); // including those of the followers
-    }
-
     /// Drops the leases of the followers. Call it when the informer has stopped.
     pub(super) fn release_followers(&self) {
         let followers = std::mem::take(&mut self.state.lock().followers);
@@ -314,14 +298,6 @@ impl NamespaceSet {
     /// True if one watch covers all namespaces. Until the informer has synced, it can still fall back.
     pub(crate) fn is_cluster_wide(&self) -> bool {
         self.state.lock().cluster_wide.is_some()
-    }
-
-    /// The namespaces, if they never change.
-    pub(crate) fn fixed(&self) -> Option<&BTreeSet<String>> {
-        match &self.kind {
-            SetKind::Fixed(names) => Some(names),
-            SetKind::Editable(_) | SetKind::Fallback(_) => None,
-        }
     }
 
     fn wake_driver(&self) {
@@ -356,23 +332,6 @@ impl NamespaceSet {
         self.changed();
     }
 
-    /// Asks one namespace to catch up.
-    pub(super) fn request_catch_up(&self, namespace: &str, round: Round) {
-        let mut state = self.state.lock();
-        let Some(entry) = state.entries.get_mut(namespace).filter(|entry| entry.requested < round.0) else { return };
-        // The same read covers every round up to now.
-        let latest = Round::now().0;
-        entry.requested = latest;
-        state.rounds.insert(namespace.into(), latest);
-        drop(state);
-        self.has_rounds.store(true, Ordering::SeqCst);
-        self.shared.drivers.wake(self.status.driver);
-    }
-
-    pub(super) fn has_caught_up(&self, namespace: &str, round: Round) -> bool {
-        self.state.lock().entries.get(namespace).is_some_and(|entry| entry.confirmed >= round.0)
-    }
-
     /// Takes the rounds of catching up that were requested for single namespaces.
     pub(super) fn take_rounds(&self) -> BTreeMap<String, u64> {
         if !self.has_rounds.swap(false, Ordering::SeqCst) {
@@ -405,37 +364,6 @@ impl NamespaceSet {
         listeners.iter().for_each(|listener| listener.notify());
     }
 
-    /// Notifies `listener` whenever the [`generation`](Self::generation) changes.
-    pub(crate) fn subscribe(&self, listener: &Arc<Signal>) {
-        let mut state = self.state.lock();
-        state.listeners.retain(|listener| listener.strong_count() > 0);
-        state.listeners.push(Arc::downgrade(listener));
-    }
-
-    pub(crate) fn generation(&self) -> u64 {
-        self.generation.load(Ordering::Acquire)
-    }
-
-    pub(crate) fn subject(&self) -> &str {
-        &self.status.subject
-    }
-
-    /// True if the namespace is in the set, its removal has not begun, or the watch is cluster-wide.
-    pub(crate) fn contains(&self, namespace: &str) -> bool {
-        let state = self.state.lock();
-        state.cluster_wide.is_some() || state.entries.contains_key(namespace)
-    }
-
-    /// Like [`contains`](Self::contains), but false as soon as a removal was requested.
-    pub(crate) fn wants(&self, namespace: &str) -> bool {
-        let state = self.state.lock();
-        state.cluster_wide.is_some() || state.entries.get(namespace).is_some_and(|entry| entry.wanted)
-    }
-
-    pub(crate) fn wanted(&self) -> Vec<String> {
-        self.state.lock().wanted().collect()
-    }
-
     pub(super) fn all_synced(&self) -> bool {
         let state = self.state.lock();
         match &state.cluster_wide {
@@ -455,31 +383,5 @@ impl NamespaceSet {
         let wanted = state.entries.iter().filter(|(_, entry)| entry.wanted);
         let statuses = wanted.map(|(name, entry)| (name, state.cluster_wide.as_ref().unwrap_or(&entry.status)));
         statuses.filter(|(_, status)| !status.is_ready()).map(|(name, status)| (name.clone(), status.clone())).collect()
-    }
-
-    /// Delays the removal of a namespace until the guard is dropped. `None` unless it [is ready](Self::is_ready).
-    pub(crate) fn guard(self: &Arc<Self>, namespace: &str) -> Option<NamespaceGuard> {
-        let mut state = self.state.lock();
-        state.is_ready(namespace).then(|| {
-            *state.guards(namespace) += 1;
-            NamespaceGuard { set: Arc::clone(self), namespace: namespace.to_string() }
-        })
-    }
-}
-
-/// Keeps a namespace's objects in the cache while a reconcile may read them.
-pub(crate) struct NamespaceGuard {
-    set: Arc<NamespaceSet>,
-    namespace: String,
-}
-
-impl Drop for NamespaceGuard {
-    fn drop(&mut self) {
-        let mut state = self.set.state.lock();
-        *state.guards(&self.namespace) -= 1;
-        if !state.is_ready(&self.namespace) {
-            drop(state);
-            self.set.wake_driver();
-        }
     }
 }

@@ -180,7 +180,7 @@ fn informer_stopped_during_its_start_closes_its_handlers() {
             let mut event = IoEvent::Start;
             loop {
                 let seen = factory.wake().generation();
-                let leaving = pods.0.status.stop_requested.load(Ordering::Acquire);
+                let leaving = pods.0.status.lifecycle.is_dismissed();
                 drive(&mut *driver, if leaving { IoEvent::Stop } else { event });
                 if driver.is_stopped() {
                     break;
@@ -237,7 +237,7 @@ fn detects_mailbox_drained_before_the_stopped_flag_is_set() {
         let inner = Arc::clone(&pods.0);
         let stop = spawn(move || {
             let commands = std::mem::take(&mut *inner.mailbox.lock());
-            inner.status.stopped.store(true, Ordering::Release);
+            inner.status.lifecycle.end_driver(inner.shared.clock.now());
             for command in commands {
                 if let Command::Add { channel, .. } = command {
                     channel.close();

@@ -1,9 +1,10 @@
-//! An informer's phase, health and lifecycle flags.
+//! An informer's phase, health and lifecycle.
 
-use super::abandoned::Abandoned;
 use super::demand::Demand;
 use super::freshness::Freshness;
 use super::heartbeat::Heartbeat;
+use super::lifecycle::Lifecycle;
+#[cfg(feature = "operator")]
 use super::probe::Probes;
 use super::wakeups::DriverId;
 use crate::base::error::Lagging;
@@ -15,15 +16,6 @@ use crate::informers::handler::HandlerMonitor;
 use informer_core::informer::HandlerId;
 use informer_core::reflector::{Failure, Health, Phase};
 use informer_core::time::Time;
-
-/// Why an informer ends.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Ending {
-    /// The program has stopped it or its factory, or has dropped its last lease.
-    Requested,
-    /// Its driver has panicked, or its async runtime has shut down.
-    Died,
-}
 
 /// The part of an informer that does not depend on its type.
 pub(crate) struct Status {
@@ -37,16 +29,10 @@ pub(crate) struct Status {
     /// It reads from a custom source, and not from the API server.
     pub(crate) has_custom_source: AtomicBool,
     pub(crate) demand: Mutex<Demand>,
-    pub(crate) started: AtomicBool,
-    pub(crate) synced: AtomicBool,
+    pub(crate) lifecycle: Lifecycle,
     /// The server has responded with 403, and the cache has not followed it since. Ignore this if each namespace has its
     /// own watch.
     pub(super) is_forbidden: AtomicBool,
-    pub(crate) stopped: AtomicBool,
-    /// Set before `stopped`.
-    ending: OnceLock<Ending>,
-    /// Set if a drop has requested the stop.
-    pub(super) abandoned: OnceLock<Abandoned>,
     pub(crate) phase: Mutex<Phase>,
     pub(crate) failure: Mutex<Option<Failure>>,
     pub(crate) health: SharedHealth,
@@ -61,8 +47,6 @@ pub(crate) struct Status {
     pub(super) sizes: OnceLock<Sizes>,
     /// The handlers that are blocking the informer, in the order in which their buffers filled.
     pub(super) blocking_handlers: Mutex<Vec<Blocker>>,
-    /// This informer was asked to stop on its own, without its factory.
-    pub(crate) stop_requested: AtomicBool,
     /// Notified when the informer stops, and at each change of the store while `waiters` is not zero.
     pub(crate) store_changed: Signal,
     /// The number of waits for a change of the store.
@@ -71,6 +55,7 @@ pub(crate) struct Status {
     pub(crate) wait_group: Arc<WaitGroup>,
     pub(super) handlers: Mutex<HandlerMonitor>,
     pub(crate) span: Arc<SharedSpan>,
+    #[cfg(feature = "operator")]
     pub(crate) probes: Probes,
     pub(crate) freshness: Freshness,
 }
@@ -93,8 +78,6 @@ pub(crate) struct SharedHealth {
     degraded_since: AtomicU64,
     /// When a request last failed; 0 if none has.
     pub(super) last_failure: AtomicU64,
-    /// When a stop was requested, or the driver died.
-    stopped_since: AtomicU64,
 }
 
 /// Represents `None`. As a time, it would be 584 years after the start.
@@ -108,23 +91,11 @@ impl Default for SharedHealth {
             last_event: never(),
             degraded_since: never(),
             last_failure: AtomicU64::new(0),
-            stopped_since: never(),
         }
     }
 }
 
 impl SharedHealth {
-    /// When the cache stopped following the server, because of a failure or a stop.
-    pub(super) fn degraded_since(&self) -> Option<Time> {
-        let since = self.degraded_since.load(Ordering::Relaxed).min(self.stopped_since.load(Ordering::Relaxed));
-        (since != NEVER).then(|| Time::from_nanos(since))
-    }
-
-    /// Makes the informer degraded permanently. Callers do not wait for the driver, so it shows as soon as a stop is requested.
-    pub(crate) fn mark_stopped(&self, now: Time) {
-        self.stopped_since.fetch_min(now.as_nanos(), Ordering::Relaxed);
-    }
-
     pub(crate) fn set(&self, health: Health) {
         let Health { last_contact, last_event, degraded_since, .. } = health;
         for (cell, time) in
@@ -144,12 +115,8 @@ impl Status {
             is_auxiliary: false,
             has_custom_source: AtomicBool::new(false),
             demand: Mutex::new(Demand::All),
-            started: AtomicBool::new(false),
-            synced: AtomicBool::new(false),
+            lifecycle: Lifecycle::new(),
             is_forbidden: AtomicBool::new(false),
-            stopped: AtomicBool::new(false),
-            ending: OnceLock::new(),
-            abandoned: OnceLock::new(),
             phase: Mutex::new(Phase::Idle),
             failure: Mutex::new(None),
             health: SharedHealth::default(),
@@ -159,12 +126,12 @@ impl Status {
             install_changes: AtomicU64::new(0),
             sizes: OnceLock::new(),
             blocking_handlers: Mutex::default(),
-            stop_requested: AtomicBool::new(false),
             store_changed: Signal::new(),
             waiters: AtomicUsize::new(0),
             wait_group: Arc::default(),
             handlers: Mutex::default(),
             span: Arc::default(),
+            #[cfg(feature = "operator")]
             probes: Probes::default(),
             freshness: Freshness::default(),
         }
@@ -178,19 +145,16 @@ impl Status {
         }
     }
 
-    /// Records why the informer ends. The first reason stays.
-    pub(crate) fn record_ending(&self, ending: Ending) {
-        _ = self.ending.set(ending);
-    }
-
-    /// Why the informer has ended or is about to. `None` while it runs.
-    pub(crate) fn ending(&self) -> Option<Ending> {
-        self.ending.get().copied()
+    /// When the cache stopped following the server, because of a failure or a stop. A stop counts from its request.
+    pub(super) fn disconnected_since(&self) -> Option<Time> {
+        let failed = self.health.degraded_since.load(Ordering::Relaxed);
+        let failed = (failed != NEVER).then(|| Time::from_nanos(failed));
+        failed.into_iter().chain(self.lifecycle.inactive_since()).min()
     }
 
     /// True if it has synced, runs, and has caught up with every round that was skipped.
     pub(crate) fn is_readable(&self) -> bool {
-        self.synced.load(Ordering::Acquire) && !self.freshness.is_skipped() && self.ending().is_none()
+        self.lifecycle.has_synced() && !self.freshness.is_skipped() && self.lifecycle.ending().is_none()
     }
 
     /// Implements `Informer::is_readable`.
@@ -202,46 +166,9 @@ impl Status {
         is_readable
     }
 
-    pub(crate) fn has_died(&self) -> bool {
-        self.stopped.load(Ordering::Acquire) && self.ending() == Some(Ending::Died)
-    }
-
     /// True while an optional resource is known not to be installed.
     pub(crate) fn is_absent(&self) -> bool {
         self.install_changes.load(Ordering::SeqCst) % 2 == 1
-    }
-
-    /// True if it has never listed because of a 403 or 404. It then holds no outdated objects.
-    pub(crate) fn cannot_sync(&self) -> bool {
-        !self.synced.load(Ordering::Acquire) && self.is_refused()
-    }
-
-    /// True if it has never listed because of a 401.
-    pub(crate) fn was_never_authenticated(&self) -> bool {
-        !self.synced.load(Ordering::Acquire) && self.failure.lock().as_ref().is_some_and(|failure| failure.code == 401)
-    }
-
-    /// True if the cache may hold objects from before the last of this many rollbacks, and is going to list again.
-    pub(crate) fn awaits_relist(&self, rollbacks: u64) -> bool {
-        self.freshness.relisted.load(Ordering::SeqCst) < rollbacks
-            && !self.is_manual
-            && self.synced.load(Ordering::Acquire)
-            && !self.stopped.load(Ordering::Acquire)
-    }
-
-    /// True if the last failure was a 403 or 404.
-    pub(crate) fn is_refused(&self) -> bool {
-        self.failure.lock().as_ref().is_some_and(|failure| matches!(failure.code, 403 | 404))
-    }
-
-    /// True if the server has responded with 404, because it no longer serves the resource in this version.
-    pub(crate) fn is_unserved(&self) -> bool {
-        self.failure.lock().as_ref().is_some_and(|failure| failure.code == 404)
-    }
-
-    /// True if the last failure was a 503, as from an aggregated API server that is down.
-    pub(crate) fn is_unavailable(&self) -> bool {
-        self.failure.lock().as_ref().is_some_and(|failure| failure.code == 503)
     }
 
     /// Wakes the waiters after a change of the store.
@@ -277,21 +204,57 @@ impl Status {
 
     /// Describes the informer if it has not synced, or has died.
     pub(crate) fn lagging(&self) -> Option<Lagging> {
-        (self.has_died() || !self.synced.load(Ordering::Acquire)).then(|| self.describe_lag())
+        (self.lifecycle.has_died() || !self.lifecycle.has_synced()).then(|| self.describe_lag())
     }
 
     pub(crate) fn describe_lag(&self) -> Lagging {
         let failure = self.failure.lock().clone();
-        let started = self.started.load(Ordering::Acquire);
+        let started = self.lifecycle.has_started();
         let is_streaming = *self.phase.lock() == Phase::Streaming;
         Lagging {
             subject: self.subject.to_string(),
             fed: self.is_manual,
             started,
-            dead: self.has_died(),
+            dead: self.lifecycle.has_died(),
             failure,
             blocked_by: self.blockers(),
             may_be_buffered: is_streaming && self.health.last_contact.load(Ordering::Relaxed) == NEVER,
         }
+    }
+}
+
+#[cfg(feature = "operator")]
+impl Status {
+    /// True if it has never listed because of a 403 or 404. It then holds no outdated objects.
+    pub(crate) fn cannot_sync(&self) -> bool {
+        !self.lifecycle.has_synced() && self.is_refused()
+    }
+
+    /// True if it has never listed because of a 401.
+    pub(crate) fn was_never_authenticated(&self) -> bool {
+        !self.lifecycle.has_synced() && self.failure.lock().as_ref().is_some_and(|failure| failure.code == 401)
+    }
+
+    /// True if the cache may hold objects from before the last of this many rollbacks, and is going to list again.
+    pub(crate) fn awaits_relist(&self, rollbacks: u64) -> bool {
+        self.freshness.relisted.load(Ordering::SeqCst) < rollbacks
+            && !self.is_manual
+            && self.lifecycle.has_synced()
+            && !self.lifecycle.has_stopped()
+    }
+
+    /// True if the last failure was a 403 or 404.
+    pub(crate) fn is_refused(&self) -> bool {
+        self.failure.lock().as_ref().is_some_and(|failure| matches!(failure.code, 403 | 404))
+    }
+
+    /// True if the server has responded with 404, because it no longer serves the resource in this version.
+    pub(crate) fn is_unserved(&self) -> bool {
+        self.failure.lock().as_ref().is_some_and(|failure| failure.code == 404)
+    }
+
+    /// True if the last failure was a 503, as from an aggregated API server that is down.
+    pub(crate) fn is_unavailable(&self) -> bool {
+        self.failure.lock().as_ref().is_some_and(|failure| failure.code == 503)
     }
 }

@@ -73,10 +73,10 @@ impl ControllerCore {
         let status = &informer.0.status;
         let refused =
             |why: &str| Error::InvalidSpec(format!("cannot add {} to controller {}: {why}", status.subject, self.name));
-        if status.ending().is_some() && !self.is_stopping() {
+        if status.lifecycle.ending().is_some() && !self.is_stopping() {
             return Err(refused("the informer has stopped"));
         }
-        if informer.0.scope().shard.is_some() {
+        if informer.0.scope.shard.is_some() {
             return Err(refused(
                 "the objects of other shards would look deleted; remove InformerSpec::shard, and divide the work with \
                  Manager::sharded or Operator::sharded",
@@ -113,7 +113,7 @@ impl ControllerCore {
     }
 
     fn warn_if_unsuitable(&self, cache: &dyn AnyCache) {
-        if cache.shared().is_member && cache.namespaces().is_some() {
+        if cache.shared().operator.is_member && cache.namespaces().is_some() {
             self.observe(&Observed::Ignored(&format!(
                 "controller {}: the added source {} has several namespaces, so a key that writes to it waits while that \
                  member cluster is down; use one informer for each namespace, or one for the whole cluster",
@@ -129,8 +129,8 @@ impl ControllerCore {
     fn mark_behind_if_member(&self, cache: &dyn AnyCache) {
         let Some(term_start) = self.registry.upgrade().and_then(|registry| *registry.term_round.lock()) else { return };
         // An informer that starts later begins with a consistent list, which has those writes.
-        let has_started = cache.status().started.load(Ordering::Acquire);
-        if cache.shared().is_member && has_started && !cache.has_caught_up(term_start) {
+        let has_started = cache.status().lifecycle.has_started();
+        if cache.shared().operator.is_member && has_started && !cache.has_caught_up(term_start) {
             // A reconcile that reads the cache fails, until the cache has caught up with the start of the term.
             cache.skip(term_start);
         }

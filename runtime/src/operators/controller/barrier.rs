@@ -57,7 +57,7 @@ enum Wait {
 impl Barrier {
     pub(crate) fn new(factory: &FactoryCore, round: Round) -> Self {
         // A plan runs each key once, so it could not wait for a cache that it has marked as behind.
-        if factory.needs_fresh_caches && !is_plan(factory) {
+        if factory.operator.needs_fresh_caches && !is_plan(factory) {
             *factory.registry().term_round.lock() = Some(round);
         }
         Barrier {
@@ -92,7 +92,7 @@ impl Barrier {
         let behind: Vec<_> =
             caches.iter().filter_map(|cache| self.await_or_skip(cache, factory, limits.timeout)).collect();
         if behind.is_empty() {
-            factory.fresh.store(true, Ordering::SeqCst);
+            factory.operator.fresh.store(true, Ordering::SeqCst);
             factory.wake_controllers();
         } else if waited >= limits.timeout {
             self.suggest_member_option(&caches, factory);
@@ -133,7 +133,7 @@ impl Barrier {
     ) {
         let is_down = |cache: &Arc<dyn AnyCache>| {
             let status = cache.status();
-            status.synced.load(Ordering::Acquire) && status.is_unavailable() && !is_source(cache, controllers)
+            status.lifecycle.has_synced() && status.is_unavailable() && !is_source(cache, controllers)
         };
         // While other caches are behind too, the 503 may be for the whole server, and not for one aggregated API.
         for other in caches.iter().filter(|cache| !is_down(cache)) {
@@ -209,7 +209,7 @@ impl Barrier {
         let status = cache.status();
         let Some(lag) = cache.poll_catch_up(self.round) else { return false };
         if !status.freshness.is_skipped() {
-            let finding = if cache.shared().is_member {
+            let finding = if cache.shared().operator.is_member {
                 "the leader goes on without this cache of a member cluster, which is not readable until it has caught up"
             } else {
                 "the controllers that use this cache wait, and the others run"
@@ -262,7 +262,7 @@ fn is_plan(factory: &FactoryCore) -> bool {
 
 fn may_skip_refused(cache: &Arc<dyn AnyCache>, controllers: &Controllers, limits: SyncLimits) -> bool {
     let status = cache.status();
-    let gets_403_or_404 = status.synced.load(Ordering::Acquire) && status.is_refused();
+    let gets_403_or_404 = status.lifecycle.has_synced() && status.is_refused();
     let gets_404_and_is_no_source = || status.is_unserved() && !is_source(cache, controllers);
     gets_403_or_404 && (limits.holds_controllers || gets_404_and_is_no_source())
 }
@@ -286,6 +286,6 @@ fn is_slow(cache: &dyn AnyCache, sync_timeout: Duration) -> bool {
 
 fn may_catch_up(cache: &dyn AnyCache) -> bool {
     let status = cache.status();
-    let is_running = status.started.load(Ordering::Acquire) && !status.stopped.load(Ordering::Acquire);
+    let is_running = status.lifecycle.has_started() && !status.lifecycle.has_stopped();
     status.freshness.is_skipped() && is_running
 }

@@ -35,8 +35,8 @@ impl EveryReplica {
     /// `None` if the factory's manager has no election, and so no standby.
     pub(super) fn new(factory: &FactoryCore) -> Option<Self> {
         Some(EveryReplica {
-            is_replica_running: Arc::clone(factory.replica_condition.get()?),
-            fresh: Arc::clone(&factory.fresh),
+            is_replica_running: Arc::clone(factory.operator.replica_condition.get()?),
+            fresh: Arc::clone(&factory.operator.fresh),
             is_term_ending: AtomicBool::new(false),
             to_repeat: Mutex::new(None),
         })

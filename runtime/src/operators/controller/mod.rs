@@ -56,13 +56,10 @@ pub use crate::base::observe::Awaited;
 pub use crate::operators::reconcile::AppliedChild;
 pub use added::SourceHandle;
 pub(crate) use barrier::Barrier;
-#[doc(hidden)]
 pub use builder::ControllerBuilder;
 pub use context::Context;
 pub(crate) use plan::record_if_missing;
-#[doc(hidden)]
 pub use running::{ControllerCore, Work};
 pub use startup::GATE_PATIENCE;
-#[doc(hidden)]
 pub use status::{ControllerStatus, KeyProblem};
 pub(crate) use unsynced::{SyncLimits, missing_kind_code, start_without_failing_informers};

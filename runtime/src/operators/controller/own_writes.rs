@@ -10,7 +10,6 @@
 //! up.
 
 use crate::base::error::Lagging;
-use crate::base::sync::atomic::Ordering;
 use crate::base::sync::{Arc, Weak};
 use crate::client::api::{WriteOutcome, WriteTarget, Written};
 use crate::informers::informer::{AnyCache, ChangeListener, Ending, Round};
@@ -50,7 +49,7 @@ impl Sources {
             // Even in a member cluster, the key must not go on without an informer of several namespaces. That can
             // catch up while the write's namespace is forbidden, and would then be readable without the write.
             Role::Source
-        } else if factory.is_member {
+        } else if factory.operator.is_member {
             Role::Member
         } else if self.declared.first().is_some_and(|primary| factory.may_be_undeclared_member_of(primary.shared())) {
             Role::OtherFactory
@@ -117,7 +116,7 @@ impl ExpectedWrite {
         let is_affected = (&*resource.group, &*resource.plural) == (&*target.group, &*target.plural)
             && cache.shared().server == target.server
             && cache.covers(&target.namespace)
-            && status.started.load(Ordering::Acquire);
+            && status.lifecycle.has_started();
         if !is_affected {
             return None;
         }
@@ -170,7 +169,7 @@ impl ExpectedWrite {
             || status.cannot_sync()
             || status.was_never_authenticated()
             || (self.role == Role::Unrelated && status.is_unserved())
-            || status.ending() == Some(Ending::Requested)
+            || status.lifecycle.ending() == Some(Ending::Requested)
     }
 
     /// Describes the cache, if it lacks the write.

@@ -43,7 +43,7 @@ impl ControllerCore {
         if let Some(conclusion) = self.conclude(&environment.scope, &verdict) {
             verdict = environment.scope.override_verdict(environment.enter(|| run_blocking(conclusion)));
         }
-        self.record(&primary.0.shared().trace, run, environment, verdict);
+        self.record(&primary.0.shared().operator.trace, run, environment, verdict);
     }
 
     /// Runs an async reconciler and records its result. Its future is dropped on cancellation, or when `timeout` completes.
@@ -78,7 +78,7 @@ impl ControllerCore {
             let result = self.drive(&environment, conclusion.as_mut(), no_timeout).await;
             verdict = environment.scope.override_verdict(result.unwrap_or_else(|interrupted| interrupted));
         }
-        self.record(&primary.0.shared().trace, run, environment, verdict);
+        self.record(&primary.0.shared().operator.trace, run, environment, verdict);
     }
 
     /// Polls `future` in the reconcile's scope. Returns a verdict instead on cancellation, or when `timeout` completes.
@@ -150,7 +150,7 @@ impl ControllerCore {
             ..Context::new(informer.lister())
         };
         let span = Span::reconcile(self.name(), run, self.trigger_name(Trigger::of(run)));
-        let lookups = informer.0.shared().trace.is_enabled().then(Lookups::default);
+        let lookups = informer.0.shared().operator.trace.is_enabled().then(Lookups::default);
         (Environment { scope, span, lookups }, context)
     }
 

@@ -70,15 +70,18 @@ impl Relists {
 mod tests {
     use super::*;
     use crate::base::sync::Signal;
-    use crate::base::sync::atomic::Ordering;
 
     #[test]
     fn wait_for_other_informers_ends_after_30s_and_omits_those_that_do_not_list() {
         let listener = ChangeListener::new(Arc::new(Signal::new()));
         let holds_after = |seconds, is_manual, is_synced, is_stopped| {
             let status = Arc::new(Status::new("pods", is_manual));
-            status.synced.store(is_synced, Ordering::Release);
-            status.stopped.store(is_stopped, Ordering::Release);
+            if is_synced {
+                status.lifecycle.sync();
+            }
+            if is_stopped {
+                status.lifecycle.end_driver(Time::ZERO);
+            }
             let mut relists = Relists::new(Arc::default());
             relists.begin(Time::ZERO, 1, vec![status]);
             relists.tick(Time::ZERO + Duration::from_secs(seconds));

@@ -264,7 +264,7 @@ impl ControllerCore {
         }
         let mut sources = Vec::new();
         self.add_source_caches(&mut sources);
-        sources.iter().any(|cache| cache.shared().is_member && *cache.shared().server == *server)
+        sources.iter().any(|cache| cache.shared().operator.is_member && *cache.shared().server == *server)
     }
 
     /// Records the outcome of a write by the reconcile of `key`. The key is held until every cache that should contain

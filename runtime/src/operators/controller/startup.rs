@@ -8,7 +8,6 @@
 //! ```
 
 use crate::base::observe::Awaited;
-use crate::base::sync::atomic::Ordering;
 use crate::base::sync::{Arc, Weak};
 use crate::informers::factory::Lease;
 use crate::informers::handler::Registration;
@@ -87,12 +86,15 @@ impl SourceHandler {
     }
 
     fn has_ended(&self) -> bool {
-        self.status.ending() == Some(Ending::Requested) || self.registration.is_finished()
+        self.status.lifecycle.ending() == Some(Ending::Requested) || self.registration.is_finished()
     }
 
     fn ended(&self) -> EndedSource {
         // The handler also ends if its own async runtime shuts down, while the informer runs on another.
-        EndedSource { subject: Arc::clone(&self.status.subject), died: self.status.ending() != Some(Ending::Requested) }
+        EndedSource {
+            subject: Arc::clone(&self.status.subject),
+            died: self.status.lifecycle.ending() != Some(Ending::Requested),
+        }
     }
 
     /// What the controller still waits for: the list of the informer, or the handler that processes it.
@@ -154,8 +156,7 @@ impl SourceMonitor {
         if let Some(ended) = self.ended() {
             return SourceCheck::Ended(ended);
         }
-        let Some(primary) = self.sources.first().filter(|primary| !primary.status.started.load(Ordering::Acquire))
-        else {
+        let Some(primary) = self.sources.first().filter(|primary| !primary.status.lifecycle.has_started()) else {
             return SourceCheck::Unchanged(None);
         };
         // No handler runs before the start, so an undelivered initial state is not reported as a reason.
@@ -195,7 +196,7 @@ impl SourceMonitor {
             Awaited::Informer(lagging) => !lagging.started || lagging.fed,
             Awaited::Delivery(_) => false,
         };
-        let is_ready = |source: &SourceHandler| source.status.synced.load(Ordering::Acquire);
+        let is_ready = |source: &SourceHandler| source.status.lifecycle.has_synced();
         awaited.iter().any(needs_help) || self.sources.iter().any(is_ready)
     }
 }
@@ -237,7 +238,7 @@ mod tests {
         assert_eq!(next_check(monitor.check(Time::ZERO)), seconds(10), "not started");
         let _drives = factory.take_unstarted();
         assert_eq!(next_check(monitor.check(seconds(9))), seconds(19), "both are listing");
-        informers[0].0.status.synced.store(true, Ordering::Release);
+        informers[0].0.status.lifecycle.sync();
         assert_eq!(next_check(monitor.check(seconds(18))), seconds(28), "one is ready");
         assert_eq!(next_check(monitor.check(seconds(27))), seconds(28));
         let SourceCheck::Stalled(sources) = monitor.check(seconds(28)) else { panic!("expected a report") };

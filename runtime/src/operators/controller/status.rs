@@ -150,9 +150,8 @@ impl ControllerCore {
 
 impl FactoryCore {
     /// The factory's controllers that still have a worker or a handle.
-    #[doc(hidden)]
     pub fn controllers(&self) -> Vec<Arc<ControllerCore>> {
-        self.dependents.controllers()
+        self.operator.dependents.controllers()
     }
 
     /// Makes each controller check again whether it may run.

@@ -16,8 +16,8 @@ impl FactoryCore {
     /// Cancels the running reconciles. Their writes stay refused even if the Lease is acquired again.
     pub(crate) fn cancel_term(&self) {
         // Another leader may write before the next term, so the caches have to catch up again.
-        if self.needs_fresh_caches {
-            self.fresh.store(false, Ordering::SeqCst);
+        if self.operator.needs_fresh_caches {
+            self.operator.fresh.store(false, Ordering::SeqCst);
         }
         for controller in self.controllers() {
             controller.shared.cancel_term();

@@ -36,7 +36,7 @@ impl Unreadable {
             waiting.informer.freshness.listen(listener);
             if waiting.informer.is_readable() {
                 ready.extend(waiting.keys);
-            } else if waiting.informer.ending().is_none() {
+            } else if waiting.informer.lifecycle.ending().is_none() {
                 self.0.push(waiting);
             }
         }

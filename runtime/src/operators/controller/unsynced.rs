@@ -3,7 +3,6 @@
 use super::startup::GATE_PATIENCE;
 use crate::base::observe::{Awaited, Observed};
 use crate::base::sync::Arc;
-use crate::base::sync::atomic::Ordering;
 use crate::informers::factory::FactoryCore;
 use crate::informers::informer::{AnyCache, Round};
 use informer_core::reflector::Phase;
@@ -62,7 +61,7 @@ pub(crate) fn start_without_failing_informers(
     sync_timeout: Duration,
 ) -> bool {
     let mut unsynced = factory.registry().caches();
-    unsynced.retain(|cache| !cache.status().synced.load(Ordering::Acquire));
+    unsynced.retain(|cache| !cache.status().lifecycle.has_synced());
     let controllers = factory.controllers();
     let mut sources = Vec::new();
     for controller in &controllers {

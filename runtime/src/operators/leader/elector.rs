@@ -96,7 +96,7 @@ impl Elector {
             return Err("the client is offline".into());
         }
         let election = Election::new(&identity, timing, random_seed());
-        Ok(Elector::of(key, identity, election, factory).checking_permission().rejoining(factory.rejoins))
+        Ok(Elector::of(key, identity, election, factory).checking_permission().rejoining(factory.operator.rejoins))
     }
 
     /// Like [`new`](Self::new), for a prepared election whose times are those of the factory's clock.

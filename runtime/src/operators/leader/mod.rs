@@ -5,9 +5,7 @@ pub(crate) mod host;
 mod lease;
 mod options;
 
-#[doc(hidden)]
 pub use elector::{Elector, ElectorStep};
 pub(crate) use lease::Lease;
-#[doc(hidden)]
 pub use lease::{LEASES, LeaseCall};
 pub use options::LeaderElection;

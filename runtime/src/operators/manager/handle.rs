@@ -142,7 +142,7 @@ impl ManagerHandle {
     }
 
     pub(super) fn has_halted_controller(&self) -> bool {
-        !self.gather(|factory| factory.halted.names()).is_empty()
+        !self.gather(|factory| factory.operator.halted.names()).is_empty()
     }
 
     pub(super) fn factory(&self) -> &FactoryCore {
@@ -170,7 +170,7 @@ impl ManagerHandle {
 
     /// The loss of the Lease, if that ends the manager.
     pub(super) fn lease_lost(&self) -> Option<ManagerError> {
-        ManagerError::if_lease_lost(self.elector().filter(|_| !self.factory().rejoins)?)
+        ManagerError::if_lease_lost(self.elector().filter(|_| !self.factory().operator.rejoins)?)
     }
 
     pub(super) fn informer_died(&self) -> Option<ManagerError> {

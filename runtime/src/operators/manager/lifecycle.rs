@@ -123,7 +123,7 @@ impl ManagerCore {
             factory.core().installation_lease().get_or_init(|| elector.key().clone());
             hooks.elector.get_or_init(|| Arc::new(elector));
             let condition = Arc::clone(&hooks);
-            factory.core().replica_condition.get_or_init(|| Arc::new(move || condition.is_running()));
+            factory.core().operator.replica_condition.get_or_init(|| Arc::new(move || condition.is_running()));
         }
         let condition = Arc::clone(&hooks);
         factory.core().set_run_condition(Arc::new(move || condition.may_reconcile()));
@@ -144,7 +144,7 @@ impl ManagerCore {
             stop: OnceLock::new(),
             address: OnceLock::new(),
         }));
-        handle.factory().supervisor.get_or_init(|| Arc::<ManagerShared>::downgrade(&handle.0));
+        handle.factory().operator.supervisor.get_or_init(|| Arc::<ManagerShared>::downgrade(&handle.0));
         Ok(ManagerCore {
             #[cfg(feature = "http-server")]
             _server: super::http::serve(options.http, &handle)?,

@@ -1,8 +1,9 @@
 //! A manager's metrics: those of its factories, and those of its requests, Leases and checks.
 
 use super::handle::ManagerHandle;
-use crate::operators::metrics::families::{self, FactoryReading};
-use crate::operators::metrics::table::Table;
+use crate::informers::metrics::FactoryReading;
+use crate::informers::metrics::table::Table;
+use crate::operators::metrics::{self as families, OperatorReading};
 use crate::operators::sharding::ShardStatus;
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::DescriptorEncoder;
@@ -113,15 +114,15 @@ struct Scrape(ManagerHandle);
 
 impl Collector for Scrape {
     fn encode(&self, mut out: DescriptorEncoder) -> fmt::Result {
-        let reading = FactoryReading {
+        let factory = FactoryReading {
             name: String::new(),
             informers: self.0.gather(|factory| {
                 factory.registry().statuses().iter().map(|status| status.reading(factory.clock())).collect()
             }),
-            controllers: self.0.gather(|factory| factory.controllers()),
             now: self.0.factory().clock().instant_now(),
         };
-        families::encode(&mut out, &[reading], Vec::new())?;
+        let controllers = self.0.gather(|factory| factory.controllers());
+        families::encode(&mut out, &[OperatorReading { factory, controllers }], Vec::new())?;
         let statuses = self.0.0.shard_statuses.lock().clone();
         shards(&mut out, &statuses)?;
         if let Some(check) = self.0.0.check.get() {

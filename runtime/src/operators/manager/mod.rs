@@ -22,9 +22,7 @@ mod tasks;
 
 pub use exit::{ManagerError, StopReason};
 pub use handle::ManagerHandle;
-#[doc(hidden)]
 pub use hooks::Hooks;
-#[doc(hidden)]
 pub use lifecycle::{ManagerCore, ManagerStep};
 pub use options::ManagerOptions;
 pub use task::RunWhen;

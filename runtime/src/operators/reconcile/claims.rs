@@ -2,7 +2,6 @@
 
 use super::read_source::{ReadSource, Stamp};
 use crate::base::sync::Arc;
-use crate::base::sync::atomic::Ordering;
 use crate::informers::informer::InformerHandle;
 use informer_core::object::DecodeError;
 use informer_core::{Key, LossyObjectMeta, Object, Resource};
@@ -48,7 +47,7 @@ impl ClaimCache for Claims {
         let status = self.reads.cache.status();
         let has_listed = match self.reads.cache.namespaces() {
             Some(namespaces) => namespaces.is_ready(namespace),
-            None => status.synced.load(Ordering::Acquire),
+            None => status.lifecycle.has_synced(),
         };
         !has_listed
     }

@@ -56,7 +56,7 @@ pub(crate) fn child_kind<K: Object + Serialize>(informer: &InformerHandle<K>) ->
     const { assert!(K::PROJECTION.is_none(), "a projection cannot be the cache of children: use manages_kind()") };
     add_index(informer);
     let cache = Arc::downgrade(&informer.0);
-    let is_explored = Box::new(move || cache.upgrade().is_some_and(|cache| cache.shared().trace.is_enabled()));
+    let is_explored = Box::new(move || cache.upgrade().is_some_and(|cache| cache.shared().operator.trace.is_enabled()));
     let resource = informer.resource().clone();
     ChildKind {
         resource: resource.clone(),

@@ -165,8 +165,8 @@ impl ShardGroup {
         for shard in assigned {
             let Some(slot) = self.slots.get_mut(&shard.index()) else {
                 let lease = self.poller.assignment.lock().shard_lease(shard);
-                let elector = self.campaign(self.candidate(&lease, factory).rejoining(factory.rejoins));
-                self.slots.insert(shard.index(), Slot::new(shard, elector, factory.rejoins));
+                let elector = self.campaign(self.candidate(&lease, factory).rejoining(factory.operator.rejoins));
+                self.slots.insert(shard.index(), Slot::new(shard, elector, factory.operator.rejoins));
                 continue;
             };
             // These Leases have no watch, so the list stands in. An empty holder makes the candidate try at once.

@@ -11,9 +11,7 @@ mod sources;
 mod withdrawal;
 
 pub(crate) use group::{ShardGroup, ShardStatus};
-#[doc(hidden)]
 pub use host::{ManagedFactory, ShardHost};
 pub use options::Sharding;
-#[doc(hidden)]
 pub use poller::{LeasePoller, PollStep};
 pub(crate) use slot::ShardFailure;

@@ -1,6 +1,6 @@
 //! The `Api<T>` type of every adapter. Its requests are built in `verbs`.
 
-#[doc(hidden)]
+/// Defines an adapter's `Api`.
 #[macro_export]
 macro_rules! __api_type {
     ($($async:ident $await:ident $Fut:ident)?) => {

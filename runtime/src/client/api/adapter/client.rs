@@ -1,6 +1,6 @@
 //! The methods that the `Client` of every adapter has. New verbs go to `Api`, not here.
 
-#[doc(hidden)]
+/// Adds the methods that all adapters share to `Client`.
 #[macro_export]
 macro_rules! __client_methods {
     ($($async:ident $await:ident $Fut:ident)?) => {

@@ -1,6 +1,6 @@
 //! The `EventRecorder` type of every adapter.
 
-#[doc(hidden)]
+/// Defines an adapter's `EventRecorder`.
 #[macro_export]
 macro_rules! __event_recorder_type {
     ($($async:ident $await:ident $Fut:ident)?) => {

@@ -24,7 +24,7 @@ fn spec() -> InformerSpec<DynamicObject> {
 }
 
 fn is_stop_requested(pods: &Pods) -> bool {
-    pods.0.status.stop_requested.load(Ordering::Acquire)
+    pods.0.status.lifecycle.is_dismissed()
 }
 
 /// Asserts that `pods` is the only registered informer, and that no other waits for a start.

@@ -27,7 +27,7 @@ impl InformerDriver {
             self.apply_command(now, command);
         }
 
-        if self.state.status.stop_requested.load(Ordering::Acquire) && self.phase() != Phase::Stopped {
+        if self.state.status.lifecycle.is_dismissed() && self.phase() != Phase::Stopped {
             self.pipeline.handle(now, ControlInput::Stop);
         }
     }

@@ -41,15 +41,6 @@ impl Handlers {
         &self.attached
     }
 
-    pub(super) fn are_all_attached(&self) -> bool {
-        self.waiting.is_empty()
-    }
-
-    /// True if each attached handler has finished with everything in its ring.
-    pub(super) fn are_all_drained(&self) -> bool {
-        self.attached.iter().all(|channel| channel.is_drained())
-    }
-
     /// True if the handler's ring is full, which pauses the informer. False for a handler that was detached.
     pub(super) fn is_full(&self, id: HandlerId) -> bool {
         self.attached.iter().any(|channel| channel.id() == id && channel.is_full())
@@ -192,5 +183,17 @@ impl Handlers {
     /// Marks the informer as stopped, and closes all handlers.
     pub(super) fn end(&mut self) {
         self.state.end(self.waiting.drain(..).chain(self.attached.drain(..)));
+    }
+}
+
+#[cfg(feature = "operator")]
+impl Handlers {
+    pub(super) fn are_all_attached(&self) -> bool {
+        self.waiting.is_empty()
+    }
+
+    /// True if each attached handler has finished with everything in its ring.
+    pub(super) fn are_all_drained(&self) -> bool {
+        self.attached.iter().all(|channel| channel.is_drained())
     }
 }

@@ -15,7 +15,6 @@ use super::handlers::Handlers;
 use crate::base::clock::random_seed;
 use crate::base::guard::{CatchDropPanic, drop_each};
 use crate::base::sync::Arc;
-use crate::base::sync::atomic::Ordering;
 use crate::informers::cache::mutation_detector::{BETWEEN_SLICES, Detector, SLICE};
 use crate::informers::handler::{AnyChannel, CommitInfo};
 use crate::informers::informer::decode_pool::{KeptThreads, Weight};
@@ -85,6 +84,7 @@ pub(super) trait AnyPipeline: Any + Send {
     /// The codec's filter.
     fn filter_mut(&mut self) -> &mut Option<Filter>;
     /// The store's resource version.
+    #[cfg(feature = "operator")]
     fn version(&self) -> String;
     /// Drops the objects that were kept for the next decode.
     fn drop_replaced(&mut self);
@@ -164,6 +164,7 @@ impl<T: Send + Sync + 'static> AnyPipeline for Pipeline<T> {
         filter_mut(&mut self.codec)
     }
 
+    #[cfg(feature = "operator")]
     fn version(&self) -> String {
         self.inner.store.read(|store| store.version().to_string())
     }
@@ -349,7 +350,7 @@ impl<T: Send + Sync + 'static> Pipeline<T> {
     fn may_be_reinstalled(&self) -> bool {
         let status = &self.inner.status;
         self.inner.is_optional
-            && status.synced.load(Ordering::Acquire)
+            && status.lifecycle.has_synced()
             && !status.is_absent()
             && !self.machine.untyped().is_catching_up()
             && self.inner.store.inspect(|store| store.is_empty())

@@ -87,7 +87,7 @@ impl Reporter {
             }
             Notice::Progress(progress) if is_headway(progress) => state.note_first_list_progress(),
             Notice::Synced => {
-                status.synced.store(true, Ordering::Release);
+                status.lifecycle.sync();
                 status.freshness.notify();
             }
             _ => {}

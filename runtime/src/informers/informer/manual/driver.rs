@@ -12,7 +12,6 @@ use crate::base::error::Refusal;
 use crate::base::guard;
 use crate::base::guard::CatchDropPanic;
 use crate::base::guard::lock_order::{self, Held, Level, Section};
-use crate::base::sync::atomic::Ordering;
 use crate::base::sync::{Arc, Condvar, Mutex, WaitGroupGuard};
 use crate::informers::informer::driver::{Drive, FeedKind, InformerDriver, IoAction, IoEvent};
 use crate::informers::informer::wakeups::{DriverId, WakerGuard};
@@ -318,7 +317,7 @@ impl Drive for ManualDrive {
     }
 
     fn is_stopped(&self) -> bool {
-        self.status.stopped.load(Ordering::Acquire)
+        self.status.lifecycle.has_stopped()
     }
 }
 

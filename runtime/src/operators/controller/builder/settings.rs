@@ -294,7 +294,7 @@ impl Settings {
     }
 
     fn needs_operator_state(&self, factory: &FactoryCore) -> bool {
-        self.field_manager.is_some() || self.policy.is_some() || !self.reads.is_empty() || factory.records_runs
+        self.field_manager.is_some() || self.policy.is_some() || !self.reads.is_empty() || factory.operator.records_runs
     }
 
     /// Creates the controller, attaches its sources, and hands it to the factory.
@@ -343,7 +343,7 @@ impl Settings {
             Some(shard) => format!("{}/{shard}", self.name).into(),
             None => Arc::clone(&self.name),
         };
-        let expectation = factory.halted.started(Arc::clone(&name), Arc::clone(parent_cache.status()));
+        let expectation = factory.operator.halted.started(Arc::clone(&name), Arc::clone(parent_cache.status()));
         let core = Arc::new_cyclic(|this| ControllerCore {
             this: this.clone(),
             state: Mutex::new(state),
@@ -364,11 +364,11 @@ impl Settings {
             limiter: CatchDropPanic::new(self.limiter),
             is_for_kube: self.is_for_kube,
             shared: Arc::new(shared),
-            fresh: Arc::clone(&factory.fresh),
+            fresh: Arc::clone(&factory.operator.fresh),
             sources: Mutex::new(SourceMonitor::default()),
             stopping: AtomicBool::new(false),
             expectation,
-            halted: Arc::clone(&factory.halted),
+            halted: Arc::clone(&factory.operator.halted),
             registry: Arc::downgrade(factory.registry()),
             wait_group: Arc::clone(factory.wait_group()),
             workers: workers.max(1),
@@ -431,14 +431,14 @@ impl Settings {
     ) -> ControllerShared {
         ControllerShared {
             operator: operator.map(Arc::downgrade).unwrap_or_default(),
-            client: factory.client.clone(),
+            client: factory.operator.client.clone(),
             tracks_writes: self.own_writes_timeout.is_some(),
             condition: factory.run_condition(),
             every_replica: self.on_every_replica.then(|| EveryReplica::new(factory)).flatten(),
             aborted: AtomicBool::new(false),
             skipped_deletions: operator.is_some_and(|state| state.rules.has_reconciler).then(|| resource.clone()),
             term: AtomicU64::new(0),
-            rejoins: factory.rejoins,
+            rejoins: factory.operator.rejoins,
             on_abort: Signal::new(),
             event_source,
             events: OnceLock::new(),
@@ -452,7 +452,7 @@ impl Settings {
         let config = factory.config();
         let name = match &rules.lease {
             Some(lease) => lease.as_str(),
-            None => factory.supervisor.get().map(|_| config.namespace.as_str())?,
+            None => factory.operator.supervisor.get().map(|_| config.namespace.as_str())?,
         };
         Some(Installation::new(
             name,
@@ -494,7 +494,7 @@ impl Settings {
             kinds: std::mem::take(&mut self.child_kinds),
             fleet,
             reads: std::mem::take(&mut self.reads),
-            records_runs: factory.records_runs,
+            records_runs: factory.operator.records_runs,
             records: Mutex::default(),
             former_parents: Mutex::default(),
         }))

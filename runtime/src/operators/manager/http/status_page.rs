@@ -6,7 +6,7 @@ use crate::operators::controller::rollout::RolloutStatus;
 use crate::operators::controller::{ControllerCore, ControllerStatus, KeyProblem};
 use crate::operators::manager::handle::ManagerHandle;
 use crate::operators::manager::task::{RunWhen, Task, TaskState};
-use crate::operators::metrics::families::errors;
+use crate::operators::metrics::errors;
 use crate::operators::sharding::ShardStatus;
 use informer_core::Key;
 use std::fmt::Display;

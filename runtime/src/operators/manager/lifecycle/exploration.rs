@@ -1,7 +1,7 @@
 //! What the explorer of `informer-testkit` needs from a manager.
 
 use super::{ManagerCore, ManagerError, ManagerHandle, StopReason};
-use crate::operators::testing::AnyFactory;
+use crate::informers::factory::any_factory::AnyFactory;
 use informer_core::Key;
 use informer_operator::leader::Timing;
 use std::time::Duration;

@@ -71,9 +71,8 @@ impl ManagerCore {
 
     /// True in a plan if each cache has synced, or lacks its CRD or permission. That is normal before a release is installed.
     pub(super) fn can_plan_without_missing_kinds(&self) -> bool {
-        let is_settled = |cache: &Arc<dyn AnyCache>| {
-            cache.status().synced.load(Ordering::Acquire) || missing_kind_code(&**cache).is_some()
-        };
+        let is_settled =
+            |cache: &Arc<dyn AnyCache>| cache.status().lifecycle.has_synced() || missing_kind_code(&**cache).is_some();
         self.planning.is_some() && self.handle.factory().registry().caches().iter().all(is_settled)
     }
 

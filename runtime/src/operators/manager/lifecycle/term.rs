@@ -82,7 +82,7 @@ impl ManagerCore {
     /// Ends a term whose work has never started. A replica that can be a standby goes on serving from its caches.
     fn give_up_term(&mut self, now: Instant, error: ManagerError) -> TermProgress {
         let factory = self.handle.factory();
-        let Some(elector) = self.handle.elector().filter(|_| factory.rejoins) else {
+        let Some(elector) = self.handle.elector().filter(|_| factory.operator.rejoins) else {
             self.begin_drain(now, Err(error));
             return TermProgress::Stopping;
         };
@@ -144,7 +144,8 @@ impl ManagerCore {
 
     /// Rejects a leader task that can run only once, if it would silently be missing from every later term.
     pub(super) fn check_leader_tasks(&self) -> Result<(), ManagerError> {
-        let may_rejoin = self.handle.factory().rejoins && self.handle.elector().is_some() && self.planning.is_none();
+        let may_rejoin =
+            self.handle.factory().operator.rejoins && self.handle.elector().is_some() && self.planning.is_none();
         match self.handle.0.tasks.of(RunWhen::Leader).find(|task| may_rejoin && !task.is_repeated) {
             None => Ok(()),
             Some(task) => Err(ManagerError::InvalidOptions(format!(

@@ -1,16 +1,14 @@
 //! [`MetricsCollector`]: Prometheus metrics for a program without a manager.
 
-pub(crate) mod families;
-pub(crate) mod table;
-
 use crate::base::clock::Clock;
 use crate::base::sync::{Arc, Mutex, Weak};
+#[cfg(feature = "operator")]
 use crate::informers::factory::Dependents;
+use crate::informers::factory::any_factory::AnyFactory;
 use crate::informers::factory::registry::InformerRegistry;
+use crate::informers::metrics::{FactoryReading, Rows};
 use crate::informers::workqueue::WorkQueue;
-use crate::informers::workqueue::stats::Measured;
-use crate::operators::testing::AnyFactory;
-use families::FactoryReading;
+use crate::informers::workqueue::stats::{Measured, QueueStats};
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::DescriptorEncoder;
 use prometheus_client::registry::Registry;
@@ -51,6 +49,7 @@ struct Members {
 struct NamedFactory {
     name: String,
     informers: Weak<InformerRegistry>,
+    #[cfg(feature = "operator")]
     dependents: Weak<Dependents>,
     clock: Clock,
 }
@@ -75,10 +74,15 @@ impl MetricsCollector {
     pub fn add_factory(&self, name: &str, factory: &impl AnyFactory) {
         let core = factory.core();
         let informers = Arc::downgrade(core.registry());
-        let dependents = Arc::downgrade(&core.dependents);
         let factories = &mut self.0.lock().factories;
         factories.retain(|known| known.informers.strong_count() > 0 && !known.informers.ptr_eq(&informers));
-        factories.push(NamedFactory { name: name.into(), informers, dependents, clock: core.clock() });
+        factories.push(NamedFactory {
+            name: name.into(),
+            informers,
+            #[cfg(feature = "operator")]
+            dependents: Arc::downgrade(&core.operator.dependents),
+            clock: core.clock(),
+        });
     }
 
     /// Adds a work queue with the label `name`, until its last clone is dropped.
@@ -97,7 +101,6 @@ impl NamedFactory {
         Some(FactoryReading {
             name: self.name.clone(),
             informers: informers.statuses().iter().map(|status| status.reading(self.clock)).collect(),
-            controllers: self.dependents.upgrade()?.controllers(),
             now: self.clock.instant_now(),
         })
     }
@@ -111,11 +114,29 @@ impl Collector for Scrape {
     fn encode(&self, mut out: DescriptorEncoder) -> fmt::Result {
         // Copied, because reading a member may drop it, which runs the user's destructors.
         let members = self.0.lock().clone();
-        let factories: Vec<_> = members.factories.iter().filter_map(NamedFactory::read).collect();
         let queues = members
             .queues
             .iter()
             .filter_map(|it| Some((vec![("name", it.name.as_str())], it.queue.upgrade()?.stats()?)));
-        families::encode(&mut out, &factories, queues.collect())
+        encode(&mut out, &members.factories, queues.collect())
     }
+}
+
+#[cfg(feature = "operator")]
+fn encode(out: &mut DescriptorEncoder, factories: &[NamedFactory], queues: Rows<'_, QueueStats>) -> fmt::Result {
+    use crate::operators::metrics::{self, OperatorReading};
+
+    let read = |named: &NamedFactory| {
+        Some(OperatorReading { factory: named.read()?, controllers: named.dependents.upgrade()?.controllers() })
+    };
+    metrics::encode(out, &factories.iter().filter_map(read).collect::<Vec<_>>(), queues)
+}
+
+#[cfg(not(feature = "operator"))]
+fn encode(out: &mut DescriptorEncoder, factories: &[NamedFactory], queues: Rows<'_, QueueStats>) -> fmt::Result {
+    use crate::informers::metrics::{informers, work_queues};
+
+    let factories: Vec<_> = factories.iter().filter_map(NamedFactory::read).collect();
+    work_queues(out, queues)?;
+    informers(out, factories.iter())
 }

@@ -38,7 +38,7 @@ impl<'a, 'e, T> Table<'a, 'e, T> {
         self.gauge(name, help, |most, row| most.max(value(row)))
     }
 
-    pub(super) fn histogram(&mut self, name: &str, help: &str, value: impl Fn(&T) -> Durations) -> fmt::Result {
+    pub(crate) fn histogram(&mut self, name: &str, help: &str, value: impl Fn(&T) -> Durations) -> fmt::Result {
         let mut out = self.out.encode_descriptor(name, help, None, MetricType::Histogram)?;
         for (labels, rows) in &self.series {
             let mut seconds = 0.0;

@@ -83,11 +83,18 @@ long() { # PART STEP…
 
 released=$(sed -n 's/^released=//p' .ci/semver)
 
+# True if a file was added or edited since the last release, or if this clone lacks that release. A move is no edit.
+has_changed() { # PATHSPEC…
+    local edited
+    edited=$(git diff -M100% --diff-filter=AM --name-only "$released" 2>/dev/null) || return 0
+    grep -qFx -f <(git ls-files -- "$@") <<<"$edited"
+}
+
 # For linters of code that the workspace does not build. The default run needs them only if that code has changed since the last release.
 if_changed() { # PATHSPEC STEP…
     if [ "$mode" = --list ]; then
         listed_part="peers, default if changed" "${@:2}"
-    elif [ -n "$part" ] || git diff --quiet "$released" -- "$1" 2>/dev/null; then
+    elif [ -n "$part" ] || ! has_changed "$1"; then
         long peers "${@:2}"
     else
         "${@:2}"
@@ -96,7 +103,7 @@ if_changed() { # PATHSPEC STEP…
 
 # The default run lints only the packages of `peers` that have changed, because each has costly dependencies of its own.
 needs_lint() { # PATHSPEC…
-    [ -n "$mode" ] || ! git diff --quiet "$released" -- "$@" 2>/dev/null
+    [ -n "$mode" ] || has_changed "$@"
 }
 
 # In CI, a missing tool fails these steps instead of skipping them.

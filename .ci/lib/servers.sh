@@ -3,7 +3,7 @@
 # Runs the ignored tests. Those whose tool is missing are left out by name, and listed in the summary.
 ignored_tests() { # LIBTEST-ARGUMENT…
     local assets skips=(--skip soak:: --skip node:: --skip heavy_ --skip as_root:: --skip cel::gateway_api)
-    assets=$(peers/apiserver/build --where) || return
+    assets=$(checks/peers/apiserver/build --where) || return
     needs() { # WHAT TEST-NAME-PART CHECK…
         "${@:3}" >/dev/null 2>&1 || { skips+=(--skip "$2") && echo "skipped  -   tests that need $1" >>"$left_out"; }
     }
@@ -12,7 +12,7 @@ ignored_tests() { # LIBTEST-ARGUMENT…
     needs Chromium chromium command -v chromium
     needs "the previous release" previous_release test -d "${INFORMER_RELEASED-}"
     needs Go client_go_ command -v go
-    needs "the Go modules" protobuf::tests::fixtures:: peers/protobuf/generate --check
+    needs "the Go modules" protobuf::tests::fixtures:: checks/peers/protobuf/generate --check
     needs "a mount namespace" mount_namespace unshare --map-root-user --mount true
     needs IPv6 ipv6 python3 -c 'import socket; socket.socket(socket.AF_INET6).bind(("::1", 0))'
     KUBEBUILDER_ASSETS=${test_kit_assets:-${assets#bin }} \
@@ -26,15 +26,15 @@ link_assets() { # FOLDER PROGRAM…
 
 on_kubernetes() { # VERSION COMMAND…: a version that starts with `v` is built from source
     local built server=$cache/kubernetes-$1/bin/kube-apiserver folder=$PWD/target/assets/$1
-    built=$(peers/apiserver/build --where) || return
-    if [[ $1 = v* ]]; then server=$(peers/apiserver/build-version "$1"); else install_kubernetes "$1"; fi || return
+    built=$(checks/peers/apiserver/build --where) || return
+    if [[ $1 = v* ]]; then server=$(checks/peers/apiserver/build-version "$1"); else install_kubernetes "$1"; fi || return
     link_assets "$folder" "${built#bin }/etcd" "$server" &&
         test_kit_assets=$folder INFORMER_APISERVER_BINARY=$server "${@:2}"
 }
 
 live_tests() { # LIBTEST-ARGUMENT…
     local built version=1.34.3 folder=$PWD/target/assets/live
-    built=$(peers/apiserver/build --where) || return
+    built=$(checks/peers/apiserver/build --where) || return
     install_kubernetes $version || return
     link_assets "$folder" "${built#bin }"/{etcd,kube-apiserver} "$cache/kubernetes-$version/bin/kube-controller-manager" &&
         test_kit_assets=$folder ignored_tests "$@"
@@ -42,7 +42,7 @@ live_tests() { # LIBTEST-ARGUMENT…
 
 real_server_webhooks() { # LIBTEST-ARGUMENT…
     local built
-    built=$(peers/apiserver/build --where) || return
+    built=$(checks/peers/apiserver/build --where) || return
     # The tests run examples, which `--test` does not build.
     cargo test -q "${kube[@]}" --no-run || return
     KUBEBUILDER_ASSETS=${test_kit_assets:-${built#bin }} cargo test -q "${kube[@]}" --test webhooks -- --ignored --skip helm:: "$@"

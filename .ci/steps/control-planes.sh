@@ -19,7 +19,7 @@ control_planes() {
             (cd "$cache/proxies" && apt-get download -qq haproxy nginx && dpkg -x haproxy_*.deb . && dpkg -x nginx_*.deb .) ||
             missing "cannot install haproxy and nginx" || return
     fi
-    conformance/control-planes/run
+    checks/control-planes/run
 }
 long planes optional "other control planes" control_planes
 long planes optional "other control planes, on 1.37" on_kubernetes v1.37.3 control_planes

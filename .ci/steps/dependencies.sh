@@ -11,3 +11,4 @@ step "dependencies: no rustls provider feature" lacks '^rustls v.*(ring|aws)' --
 step "dependencies: no kube in the default build" lacks '^(kube(-core|-client)? |tower|hyper|axum)' -e dev
 step "dependencies: no CEL under the first example or the command" lacks '^(kube-)?cel ' -p recovery -p informer
 step "dependencies: no kube under informer-kube without kube5" lacks '^(kube|k8s-openapi)' -p informer-kube --no-default-features
+step "dependencies: no operator under kube or metrics" lacks '^informer-operator' "${adapters[@]}" --features kube,metrics

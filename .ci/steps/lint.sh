@@ -4,14 +4,16 @@ step "format" cargo fmt --all --check
 step "file names" .ci/file-names
 step "clippy" cargo clippy -q --locked --workspace --all-targets --keep-going -- -D warnings
 step "clippy, real_apiserver" cargo clippy -q --locked --workspace --test real_apiserver -- -D warnings
-if_changed 'sim/*' step "clippy, simulator without cel" cargo clippy -q --locked -p informer-sim -- -D warnings
+if_changed 'testing/sim/*' step "clippy, simulator without cel" cargo clippy -q --locked -p informer-sim -- -D warnings
 long builds step "simulator without cel" cargo test -q --locked -p informer-sim --test contract cel_rules
 step "clippy, adapters without features" cargo clippy -q "${adapters[@]}" -- -D warnings
+long builds step "clippy, metrics without the operator" cargo clippy -q "${adapters[@]}" --features metrics -- -D warnings
 long builds step "clippy, adapters without kube or main" env K8S_OPENAPI_ENABLED_VERSION=1.36 \
-    cargo clippy -q "${adapters[@]}" --features metrics,k8s-openapi -- -D warnings
+    cargo clippy -q "${adapters[@]}" --features operator,metrics,k8s-openapi -- -D warnings
 if_changed 'runtime/*schedules*' step "clippy, schedules" cargo clippy -q -p informer-runtime --features async,operator --lib --profile test -- --cfg shuttle -D warnings
 # Naming an example turns on the features of the dev-dependencies, so this reuses all of clippy's dependencies.
 step "docs" env RUSTDOCFLAGS="-D warnings" cargo doc -q --no-deps --workspace --lib --bin informer --example recovery
+long builds step "clippy, an operator without async code" cargo clippy -q -p informer-blocking --features operator -- -D warnings
 long builds step "docs, without kube" env RUSTDOCFLAGS="-D warnings" cargo doc -q --no-deps
 long builds step "docs, without async code" env RUSTDOCFLAGS="-D warnings" cargo doc -q --no-deps -p informer-runtime -p informer-blocking --features operator
 long builds step "docs, as on docs.rs" .ci/docs-rs
@@ -27,7 +29,7 @@ advisories() {
 optional "advisories" advisories
 
 python_checks() {
-    local scripts=(peers/protobuf/{generate,check-types} sim/tools/builtin-types peers/build-time/measure .ci/{docs-rs,file-names,prepare-publish,tutorial} conformance/{compare-requests,differential/runner,control-planes/planes})
+    local scripts=(checks/peers/protobuf/{generate,check-types} testing/sim/tools/builtin-types checks/peers/build-time/measure .ci/{docs-rs,file-names,prepare-publish,tutorial} checks/{system/compare-requests,differential/runner,control-planes/planes})
     local bin=$cache/python/bin
     [ -x "$bin/mypy" ] || { python3 -m venv "$cache/python" && "$bin/pip" install -q --no-compile ruff mypy; } ||
         missing "cannot install ruff and mypy" || return
@@ -39,6 +41,6 @@ optional "Python lint and types" python_checks
 alert_rules() {
     command -v promtool >/dev/null || missing "needs promtool" || return
     promtool check rules examples/deploy/prometheus/alerts.yaml &&
-        promtool test rules {examples/deploy/prometheus,webhook/tests}/alerts.test.yaml
+        promtool test rules {examples/deploy/prometheus,operator/webhook/tests}/alerts.test.yaml
 }
 optional "alert rules" alert_rules

@@ -3,7 +3,7 @@
 long slow required "real kube-apiserver, costly tests" ignored_tests --skip ::slow_ --skip live:: "${costly[@]}"
 long slow optional "slow tests" ignored_tests ::slow_ --skip live:: --skip model:: --skip explorer::
 long large step "large models" \
-    cargo test -q --config core/src/reconcile/model/optimized.toml -p informer-core --lib -- --ignored model::rollouts::slow_
+    cargo test -q --config operator/core/src/reconcile/model/optimized.toml -p informer-operator --lib -- --ignored model::rollouts::slow_
 long large step "slow exploration" cargo test -q --test controllers -- --ignored explorer::slow_
 # The archive has the manifests of other projects, one folder each. It is not part of this repository.
 releases_as_children() {

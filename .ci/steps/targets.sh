@@ -6,8 +6,8 @@ check_target() { # TARGET CARGO-FLAG…
     rustup target add "$1" >/dev/null 2>&1 || { echo "rustup cannot add $1"; return 1; }
     env "CC_${1//-/_}=true" "AR_${1//-/_}=$PWD/.ci/no-archive" cargo check -q --target "$@"
 }
-long builds optional "target: core for wasm32" check_target wasm32-unknown-unknown -p informer-core --features operator
-long builds optional "target: core without std" check_target x86_64-unknown-none -p informer-core --features operator,protobuf
+long builds optional "target: core for wasm32" check_target wasm32-unknown-unknown -p informer-core -p informer-operator
+long builds optional "target: core without std" check_target x86_64-unknown-none -p informer-core -p informer-operator --features protobuf
 long builds optional "target: adapters for Windows" check_target x86_64-pc-windows-msvc "${adapters[@]}" --features http-server
 long builds optional "target: adapters for macOS" check_target aarch64-apple-darwin "${adapters[@]}"
 

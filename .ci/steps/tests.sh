@@ -4,15 +4,15 @@ go_vet() { # MODULE
     command -v go >/dev/null || missing "no Go on this machine" || return
     export CGO_ENABLED=0 GOGC=400 GOTOOLCHAIN=auto
     local folders folder packages=()
-    folders=$(go list -C "peers/$1" -find -f '{{.Dir}}' ./...) || return
+    folders=$(go list -C "checks/peers/$1" -find -f '{{.Dir}}' ./...) || return
     while read -r folder; do
         needs_lint ":(glob)$folder/*.go" && packages+=("$folder")
     done <<<"$folders"
-    [ ${#packages[@]} = 0 ] || go vet -C "peers/$1" -trimpath "${packages[@]}"
+    [ ${#packages[@]} = 0 ] || go vet -C "checks/peers/$1" -trimpath "${packages[@]}"
 }
 # It uses the time in which the tests below wait.
 for module in client-go controller-runtime; do
-    niceness=19 if_changed "peers/$module/*.go" start "go vet, $module" go_vet $module
+    niceness=19 if_changed "checks/peers/$module/*.go" start "go vet, $module" go_vet $module
 done
 # These two mostly wait.
 for example in operator operator_threads; do
@@ -38,7 +38,7 @@ for example in recovery examples/*.rs; do
 done
 long large step "example find_bugs" cargo run -q --example find_bugs
 for module in client-go controller-runtime; do
-    if_changed "peers/$module/*.go" optional "go vet, $module" result_of "go vet, $module"
+    if_changed "checks/peers/$module/*.go" optional "go vet, $module" result_of "go vet, $module"
 done
 [ "$mode" = --long ] || step "packages" result_of "packages"
 case $mode in --long | --list) long packages step "packages" .ci/package --long ;; esac

@@ -47,14 +47,14 @@ jobs:
       # .ci/run needs these two to build and install the real servers.
       - uses: actions/setup-go@v5
         with:
-          go-version-file: peers/apiserver/go.mod
-          cache-dependency-path: peers/*/go.sum
+          go-version-file: checks/peers/apiserver/go.mod
+          cache-dependency-path: checks/peers/*/go.sum
       - uses: mamba-org/setup-micromamba@v2
       - name: Cache the real servers and the tools
         uses: actions/cache@v4
         with:
           path: ~/.cache/informer-ci
-          key: tools-${{ runner.os }}-${{ hashFiles('.ci/run', '.ci/parts', '.ci/lib/**', '.ci/steps/**', '.ci/semver', 'peers/apiserver/**') }}
+          key: tools-${{ runner.os }}-${{ hashFiles('.ci/run', '.ci/parts', '.ci/lib/**', '.ci/steps/**', '.ci/semver', 'checks/peers/apiserver/**') }}
           # Each server and the semver checker has its version in its folder's name, so an older cache is safe.
           restore-keys: tools-${{ runner.os }}-
       - name: Cache the Rust dependencies

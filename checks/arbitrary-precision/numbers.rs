@@ -1,6 +1,6 @@
 //! The default build's tests of numbers, with the same expectations.
 
-#[path = "../tests/operators/numbers.rs"]
+#[path = "../system/tests/operators/numbers.rs"]
 mod operator;
-#[path = "../../webhook/tests/webhooks/numbers.rs"]
+#[path = "../../operator/webhook/tests/webhooks/numbers.rs"]
 mod webhooks;

@@ -8,7 +8,7 @@ use std::path::PathBuf;
 
 #[derive(Args)]
 pub(crate) struct Options {
-    /// Scenario file; conformance/scenarios has examples
+    /// Scenario file; checks/conformance/scenarios has examples
     file: PathBuf,
     /// Where to play it: in virtual time (virtual, or virtual-delta-fifo to use that queue) or in real time
     /// (tokio, smol, blocking)

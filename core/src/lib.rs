@@ -18,7 +18,7 @@
 //! # Codes
 //!
 //! Some test names start with a rule code, such as `b077` for a known production bug or `trap_78` for a client-go
-//! pitfall. `conformance/invariants.md` explains the codes, and `conformance/rules.tsv` maps rules to tests.
+//! pitfall. `checks/conformance/invariants.md` explains the codes, and `checks/conformance/rules.tsv` maps rules to tests.
 #![no_std]
 #![forbid(unsafe_code)]
 #![cfg_attr(docsrs, feature(doc_cfg))]

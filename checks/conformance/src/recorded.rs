@@ -1,6 +1,6 @@
 //! Compares the recorded outcomes of client-go with the scenarios' expectations.
 //!
-//! `peers/client-go/play` writes one outcome per scenario to `client-go/`, under the scenario's file name. It runs in
+//! `checks/peers/client-go/play` writes one outcome per scenario to `client-go/`, under the scenario's file name. It runs in
 //! virtual time, so the scenario's time bounds apply without a tolerance.
 //!
 //! ```

@@ -23,14 +23,14 @@ def install() -> None:
     if not KINE.exists():
         sqlite = "CGO_CFLAGS=-O0 -DSQLITE_ENABLE_DBSTAT_VTAB"
         output("env", f"GOBIN={KINE.parent}", sqlite, "go", "install", "-trimpath", f"github.com/k3s-io/kine@{KINE_VERSION}")
-    output("env", "CGO_ENABLED=0", "GOTOOLCHAIN=auto", "go", "build", "-C", "peers/client-go", "-trimpath", "-o", FOLLOWER, "./cmd/follower")
+    output("env", "CGO_ENABLED=0", "GOTOOLCHAIN=auto", "go", "build", "-C", "checks/peers/client-go", "-trimpath", "-o", FOLLOWER, "./cmd/follower")
     output("cargo", "build", "-q", *tools.PACKAGES, "--example", REPLICA.name, "--example", LAUNCHER.name)
 
 
 def current_server() -> Path:
     if other := os.environ.get("INFORMER_APISERVER_BINARY"):
         return Path(other)
-    return Path(output("peers/apiserver/build", "--where").removeprefix("bin ")) / "kube-apiserver"
+    return Path(output("checks/peers/apiserver/build", "--where").removeprefix("bin ")) / "kube-apiserver"
 
 
 def older_server() -> Path:

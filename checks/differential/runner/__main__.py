@@ -16,7 +16,7 @@ from .play import Play, play
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser("conformance/differential/run", description=__doc__)
+    parser = argparse.ArgumentParser("checks/differential/run", description=__doc__)
     sides = "a commit, `tree`, or NAME=FILE for programs that are already built"
     parser.add_argument("old", nargs="?", default=tools.last_release(), help=f"{sides} (default: %(default)s)")
     parser.add_argument("new", nargs="?", default=tools.TREE, help="the same (default: %(default)s)")

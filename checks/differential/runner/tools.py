@@ -46,7 +46,7 @@ def build(side: str) -> Side:
     if binary:
         return Side(name, Path(binary).resolve())
     if name != TREE:
-        return Side(name, Path(output("conformance/released", name)) / "differential")
+        return Side(name, Path(output("checks/system/released", name)) / "differential")
     output("cargo", "build", "-q", *PACKAGES, "--example", "differential")
     return Side(name, ROOT / os.environ.get("CARGO_TARGET_DIR", "target") / "debug/examples/differential")
 
@@ -54,7 +54,7 @@ def build(side: str) -> Side:
 def check_machine() -> None:
     if sys.platform != "linux" or not shutil.which("kubectl"):
         raise Missing("the differential test needs Linux and kubectl")
-    output("peers/apiserver/build")
+    output("checks/peers/apiserver/build")
     controller_manager()
 
 
@@ -70,6 +70,6 @@ def controller_manager() -> Path:
 
 
 def launcher(*arguments: str | Path) -> str:
-    """Runs a command of `peers/apiserver/run`, or of the built launcher in INFORMER_APISERVER_LAUNCHER."""
+    """Runs a command of `checks/peers/apiserver/run`, or of the built launcher in INFORMER_APISERVER_LAUNCHER."""
     built = os.environ.get("INFORMER_APISERVER_LAUNCHER")
-    return output(built, ROOT, *arguments) if built else output("peers/apiserver/run", *arguments)
+    return output(built, ROOT, *arguments) if built else output("checks/peers/apiserver/run", *arguments)

@@ -8,7 +8,7 @@
 //! committed, requests respect the backoff, there is always a request or a deadline, and nothing happens after a stop.
 
 #[allow(dead_code, reason = "the reflector's tests use all of it")]
-#[path = "../../core/src/reflector/tests/harness.rs"]
+#[path = "../../../core/src/reflector/tests/harness.rs"]
 mod harness;
 
 use crate::bytes::Bytes;

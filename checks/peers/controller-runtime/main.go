@@ -1,4 +1,4 @@
-// Command controller-runtime is the operator of examples/operator, written with controller-runtime for `peers/run operator`.
+// Command controller-runtime is the operator of examples/operator, written with controller-runtime for `checks/peers/run operator`.
 package main
 
 import (

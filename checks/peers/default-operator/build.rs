@@ -4,7 +4,7 @@ use std::error::Error;
 use std::path::Path;
 use std::{env, fs};
 
-const EXAMPLE: &str = "../../examples/operator/src/tasks.rs";
+const EXAMPLE: &str = "../../../examples/operator/src/tasks.rs";
 
 fn main() -> Result<(), Box<dyn Error>> {
     println!("cargo::rerun-if-changed={EXAMPLE}");

@@ -4,7 +4,7 @@ use std::error::Error;
 use std::path::Path;
 use std::{env, fs};
 
-const EXAMPLE: &str = "../../examples/router.rs";
+const EXAMPLE: &str = "../../../examples/router.rs";
 
 fn main() -> Result<(), Box<dyn Error>> {
     println!("cargo::rerun-if-changed={EXAMPLE}");

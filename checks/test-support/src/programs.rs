@@ -23,7 +23,7 @@ pub fn build_programs(targets: &[&str]) -> PathBuf {
     {
         build.env_remove(name);
     }
-    build.current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/..")).args(["build", "-q"]).args(targets);
+    build.current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../..")).args(["build", "-q"]).args(targets);
     assert!(build.status().expect("cargo runs").success());
     folder
 }

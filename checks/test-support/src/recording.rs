@@ -1,6 +1,6 @@
 //! Records the requests that a test's simulators receive, and its plans, if `INFORMER_RECORD_REQUESTS` names a folder.
 //!
-//! Each test appends lines of JSON to a file of its name. `conformance/compare-requests` normalizes and compares them.
+//! Each test appends lines of JSON to a file of its name. `checks/system/compare-requests` normalizes and compares them.
 
 use informer_operator::Plan;
 use informer_sim::__private::{enable_stable_uids, observe_requests};

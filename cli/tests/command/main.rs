@@ -183,7 +183,8 @@ fn bad_input_is_one_clear_error_before_any_request() {
 
 #[test]
 fn scenario_exits_with_0_1_or_2() {
-    let sample = PathBuf::from(concat!(env!("CARGO_MANIFEST_DIR"), "/../conformance/scenarios/relist-order.json"));
+    let sample =
+        PathBuf::from(concat!(env!("CARGO_MANIFEST_DIR"), "/../checks/conformance/scenarios/relist-order.json"));
     let (code, out, error) = finished(&["scenario", sample.to_str().unwrap()]);
     assert_eq!((code, error.as_str()), (Some(0), ""));
     let outcome: Value = serde_json::from_str(&out).unwrap();

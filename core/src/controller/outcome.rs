@@ -28,7 +28,7 @@ use core::error::Error;
 use core::fmt;
 
 /// What a reconciler of `Controller::start` returns on success. One of `Controller::reconcile` returns
-/// [`End`](crate::controller::End).
+/// `End`.
 ///
 /// It says only when the key runs again. Unlike `End`, it prunes nothing and writes no status.
 ///
@@ -145,7 +145,7 @@ impl fmt::Debug for ReconcileError {
 
 /// The library's record of how a reconcile ended, for observers. A reconciler does not return it.
 ///
-/// It covers errors, panics and timeouts too. Return [`End`](crate::controller::End) from a reconciler, or [`Outcome`] from one
+/// It covers errors, panics and timeouts too. Return `End` from a reconciler, or [`Outcome`] from one
 /// that receives a key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]

@@ -1,6 +1,6 @@
 //! Tests that run on both informer queues and on a standalone `DeltaFifo`, and tests of how the informer queues differ.
 //!
-//! A prefix such as `b077` is the rule in `conformance/rules.tsv` that the test covers.
+//! A prefix such as `b077` is the rule in `checks/conformance/rules.tsv` that the test covers.
 
 use super::in_order::{item_of, staged};
 use super::queue::Queue as InformerQueue;

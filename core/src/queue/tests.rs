@@ -1,6 +1,6 @@
 //! Tests of client-go's work queue semantics, and of bugs that were reported against other queues.
 //!
-//! A prefix such as `trap_78` or `b147` is the rule in `conformance/rules.tsv` that the test covers.
+//! A prefix such as `trap_78` or `b147` is the rule in `checks/conformance/rules.tsv` that the test covers.
 
 use super::{Bucket, Limiter, Place, Priority, QueueConfig, WorkQueue};
 use crate::object::Key;

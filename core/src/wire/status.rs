@@ -221,7 +221,7 @@ mod tests {
         Status::from_json(json.as_bytes()).expect(json)
     }
 
-    /// Parses each error response as the server writes it. The labels are rule codes of `conformance/rules.tsv`.
+    /// Parses each error response as the server writes it. The labels are rule codes of `checks/conformance/rules.tsv`.
     #[test]
     fn known_error_responses_are_classified() {
         struct Row(&'static str, u16, &'static str, &'static str, bool, bool, Option<u64>);

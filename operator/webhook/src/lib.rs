@@ -59,13 +59,13 @@ pub use webhooks::Webhooks;
 pub type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
 #[cfg(doctest)]
-#[doc = include_str!("../../docs/webhooks.md")]
+#[doc = include_str!("../../../docs/webhooks.md")]
 struct Manual;
 
 #[cfg(doctest)]
-#[doc = include_str!("../../docs/conversion.md")]
+#[doc = include_str!("../../../docs/conversion.md")]
 struct ConversionManual;
 
 #[cfg(doctest)]
-#[doc = include_str!("../../docs/running-webhooks.md")]
+#[doc = include_str!("../../../docs/running-webhooks.md")]
 struct OperationManual;

@@ -1,5 +1,5 @@
 # promtool test rules alerts.test.yaml
-rule_files: [../../runtime/src/operators/program/alerts/webhooks.yaml]
+rule_files: [../../../runtime/src/operators/program/alerts/webhooks.yaml]
 tests:
   - name: no replica
     interval: 1m

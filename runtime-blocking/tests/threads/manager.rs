@@ -2,7 +2,7 @@
 
 use crate::support::*;
 use informer_blocking::caching::InformerDefaults;
-use informer_blocking::core::leader::End;
+use informer_blocking::monitoring::ElectionEnd;
 use informer_blocking::prelude::*;
 use informer_blocking::{ManagerError, StopReason};
 use informer_runtime::operators::leader::LEASES;
@@ -115,7 +115,7 @@ fn lost_lease_cancels_the_reconcile_and_refuses_its_writes() {
     let mut leader = Writer::reconciling(&served, election("first"));
     let leases = client(&served).api_of::<DynamicObject>(LEASES);
     leases.merge_patch(&Key::new("ns", "lock"), &json!({"spec": {"holderIdentity": "other"}})).unwrap();
-    assert!(matches!(leader.join(), Err(ManagerError::LeaseLost { cause: End::Displaced, .. })));
+    assert!(matches!(leader.join(), Err(ManagerError::LeaseLost { cause: ElectionEnd::Displaced, .. })));
     assert_eq!(leader.log.lines(), ["started", "refused"]);
     assert!(!leader.replica.handle.is_healthy());
     assert_eq!(holder(&served).as_deref(), Some("other"));

@@ -2,7 +2,7 @@
 
 use crate::support::*;
 use informer_sim::Served;
-use informer_tokio::core::leader::End;
+use informer_tokio::monitoring::ElectionEnd;
 use informer_tokio::prelude::*;
 use informer_tokio::{ManagerError, StopReason};
 
@@ -75,7 +75,7 @@ async fn paused_leader_sends_no_write_before_it_notices_the_loss() {
     assert!(!handle.is_leader());
     fenced.api::<ConfigMap>().create("ns", &ConfigMap::new("late", "1")).await.unwrap_err();
     assert!(fenced.api::<ConfigMap>().get(&Key::new("ns", "late")).await.unwrap_err().is_not_found());
-    assert!(matches!(run.await.unwrap(), Err(ManagerError::LeaseLost { cause: End::Expired, .. })));
+    assert!(matches!(run.await.unwrap(), Err(ManagerError::LeaseLost { cause: ElectionEnd::Expired, .. })));
 }
 
 /// The host's `select!` drops `run` as soon as the signal has arrived, which races with our thread that delivers it.

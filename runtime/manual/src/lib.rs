@@ -21,7 +21,7 @@ pub fn manual(_: TokenStream) -> TokenStream {
 /// The folder with `README.md` and `docs`: the package, or in a checkout the workspace.
 fn root() -> PathBuf {
     let package = Path::new(env!("CARGO_MANIFEST_DIR"));
-    if package.join("README.md").exists() { package.into() } else { package.join("..") }
+    if package.join("README.md").exists() { package.into() } else { package.join("../..") }
 }
 
 fn modules(root: &Path) -> io::Result<String> {

@@ -80,6 +80,8 @@ pub mod monitoring {
     pub use informer_core::informer::{NamespaceStatus, Notice};
     pub use informer_core::reflector::{Failure, ListProgress, Phase};
     pub use informer_core::wire::{Request, Verb};
+    #[cfg(feature = "operator")]
+    pub use informer_operator::leader::End as ElectionEnd;
 }
 
 /// The parts of an object, owner references and conditions.

@@ -153,7 +153,7 @@ impl Cluster {
     /// With an old etcd, such as conda-forge's 3.4.16, informers log `RequestWatchProgress is disabled` and list in
     /// pages, and repeated calls of `factory.catch_up` can take 3 s each. That is enough to test a reconciler. To count
     /// requests or cover streaming lists, put a newer etcd in the assets folder. In a clone of this repository,
-    /// `peers/apiserver/build` builds etcd 3.6.8 and kube-apiserver with Go, and prints their folder.
+    /// `checks/peers/apiserver/build` builds etcd 3.6.8 and kube-apiserver with Go, and prints their folder.
     pub fn real() -> Result<Cluster, Error> {
         let real = Real::start().map_err(|error| Error::setup("cannot start a real API server", error))?;
         Ok(Cluster::on(Backend::Real(Arc::new(real))))

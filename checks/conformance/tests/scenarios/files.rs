@@ -99,7 +99,7 @@ fn client_go_outcomes() -> PathBuf {
     }
 }
 
-/// The first column of the tables of differences in conformance/differences.md.
+/// The first column of the tables of differences in checks/conformance/differences.md.
 fn named_deviations() -> Vec<String> {
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("differences.md");
     let text = std::fs::read_to_string(&file).unwrap_or_else(|error| panic!("{}: {error}", file.display()));
@@ -113,7 +113,7 @@ fn named_deviations() -> Vec<String> {
 #[test]
 fn client_go_fields_agree_with_recorded_outcomes() {
     let folder = client_go_outcomes();
-    let hint = "play it with peers/client-go/play, and set expect.clientGo";
+    let hint = "play it with checks/peers/client-go/play, and set expect.clientGo";
     let mut failures = Vec::new();
     for file in every_scenario() {
         let name = file.name();
@@ -142,14 +142,14 @@ fn every_difference_to_client_go_is_documented() {
         for deviation in why.split("; ") {
             assert!(
                 named.iter().any(|name| name == deviation),
-                "{}: {deviation:?} is not a row in conformance/differences.md",
+                "{}: {deviation:?} is not a row in checks/conformance/differences.md",
                 file.name()
             );
             used.insert(deviation.to_owned());
         }
     }
     let unused: Vec<_> = named.iter().filter(|name| !used.contains(*name)).collect();
-    assert!(unused.is_empty(), "no scenario shows these rows of conformance/differences.md: {unused:?}");
+    assert!(unused.is_empty(), "no scenario shows these rows of checks/conformance/differences.md: {unused:?}");
 }
 
 #[test]

@@ -103,7 +103,8 @@ fn source(path: &Path) -> String {
 #[test]
 fn every_rule_has_a_scenario_or_a_test_that_exists() {
     let mut crates = BTreeMap::new();
-    for folder in fs::read_dir(crate_dir().join("..")).unwrap().map(|entry| entry.unwrap().path()) {
+    let groups = ["", "operator", "testing", "checks"].map(|group| crate_dir().join("../..").join(group));
+    for folder in groups.iter().flat_map(|group| fs::read_dir(group).unwrap()).map(|entry| entry.unwrap().path()) {
         let manifest = fs::read_to_string(folder.join("Cargo.toml")).unwrap_or_default();
         if let Some(name) = manifest.lines().find_map(|line| line.strip_prefix("name = \"")?.strip_suffix('"')) {
             let source = source(&folder.join("src")) + &source(&folder.join("tests"));

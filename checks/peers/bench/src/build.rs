@@ -34,7 +34,7 @@ pub(crate) fn rust_with(packages: &[&str], arguments: &[&str]) -> Result<PathBuf
     cargo("the Rust sides", &peers(), "release", &packages.chain(arguments.iter().copied()).collect::<Vec<_>>())
 }
 
-/// Builds one program of `peers/controllers`, and returns its path.
+/// Builds one program of `checks/peers/controllers`, and returns its path.
 pub(crate) fn controller_side(name: &str) -> Result<PathBuf, Unbuilt> {
     Ok(rust_with(&["informer-controller-sides"], &["--bin", name])?.join(name))
 }
@@ -48,14 +48,14 @@ pub(crate) fn trial_and_default_operator() -> Result<[PathBuf; 2], Unbuilt> {
     Ok(names.map(|name| folder.join(name)))
 }
 
-/// Builds programs of `peers/informers` and their twins on kube-runtime, and returns their paths.
+/// Builds programs of `checks/peers/informers` and their twins on kube-runtime, and returns their paths.
 pub(crate) fn watch_sides<const N: usize>(names: [&str; N]) -> Result<[PathBuf; N], Unbuilt> {
     let arguments = Vec::from_iter(names.iter().flat_map(|name| ["--bin", name]));
     let folder = rust_with(&["informer-watch-sides", "peer-kube-runtime"], &arguments)?;
     Ok(names.map(|name| folder.join(name)))
 }
 
-/// Builds the programs of `peers/static-build` for a target triple, and returns the output folder.
+/// Builds the programs of `checks/peers/static-build` for a target triple, and returns the output folder.
 pub(crate) fn static_sides(target: &str) -> Result<PathBuf, Unbuilt> {
     let host_folder = rust_with(&["informer-static-sides"], &["--target", target])?;
     Ok(host_folder.with_file_name(target).join("release"))
@@ -65,7 +65,7 @@ pub(crate) fn static_sides(target: &str) -> Result<PathBuf, Unbuilt> {
 pub(crate) fn example_operator() -> Result<PathBuf, Unbuilt> {
     // Without `-p`, it would get the features that the workspace's other packages turn on, such as serde_json's `preserve_order`.
     let arguments = ["-p", "example-operator", "--example", "operator"];
-    Ok(cargo("our example", &peers().join(".."), "optimized", &arguments)?.join("examples/operator"))
+    Ok(cargo("our example", &peers().join("../.."), "optimized", &arguments)?.join("examples/operator"))
 }
 
 /// Runs a build in `workspace`, and returns the output folder.

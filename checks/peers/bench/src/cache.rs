@@ -1,4 +1,4 @@
-//! `peers/run cache`: the store, its indexes and the work queue, without a network or decoding.
+//! `checks/peers/run cache`: the store, its indexes and the work queue, without a network or decoding.
 //!
 //! Objects are [`Tiny`]: a name, a namespace, a uid, a version and two labels. Access is scattered to defeat prefetching.
 //! Each [`Job`] is a separate process. It takes the arguments `JOB OBJECTS`, and prints one line of [`Figures`].
@@ -78,7 +78,7 @@ impl Job {
     ///
     /// # Panics
     ///
-    /// If they are missing. Start sides with `peers/run`.
+    /// If they are missing. Start sides with `checks/peers/run`.
     pub fn from_args() -> (Job, usize) {
         let mut args = std::env::args().skip(1);
         let job = args.next().and_then(|word| JOBS.into_iter().find_map(|(name, job)| (name == word).then_some(job)));

@@ -1,4 +1,4 @@
-//! A real kube-apiserver from `peers/apiserver`.
+//! A real kube-apiserver from `checks/peers/apiserver`.
 
 use crate::build::peers;
 use crate::meter::cpu_seconds_of;

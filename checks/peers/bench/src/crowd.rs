@@ -1,4 +1,4 @@
-//! `peers/run crowd`: the peak memory of an operator that manages Secrets, in a cluster that is full of others' Secrets.
+//! `checks/peers/run crowd`: the peak memory of an operator that manages Secrets, in a cluster that is full of others' Secrets.
 
 use crate::build::{self, Unbuilt};
 use crate::cluster::Cluster;

@@ -1,4 +1,4 @@
-//! `peers/run exporter`: the example `exporter` beside the same program on client-go and kube-runtime, on a real server.
+//! `checks/peers/run exporter`: the example `exporter` beside the same program on client-go and kube-runtime, on a real server.
 //!
 //! A side prints `listening on ADDRESS` once it has synced, and serves its figures there. The sides sync in a random order,
 //! and then all receive the same updates. After each phase, their figures must be equal.

@@ -1,4 +1,4 @@
-//! `peers/run fleet`: what each App costs the example operator in a small and in a large fleet, on a real API server.
+//! `checks/peers/run fleet`: what each App costs the example operator in a small and in a large fleet, on a real API server.
 
 use crate::build::{self, Unbuilt};
 use crate::cluster::Cluster;

@@ -1,6 +1,6 @@
-//! `peers/run real-large`: our storage forms on a real kube-apiserver, beside the peers on their defaults. It measures
+//! `checks/peers/run real-large`: our storage forms on a real kube-apiserver, beside the peers on their defaults. It measures
 //! the first sync, and then the memory after every Pod has changed. The Pods are the large ones of
-//! `peers/client-go/cmd/pods`.
+//! `checks/peers/client-go/cmd/pods`.
 
 mod side;
 mod turnovers;
@@ -108,7 +108,7 @@ const UPDATE: usize = 10;
 /// The limit of the RSS after the last turnover, relative to that after the sync.
 const MAX_GROWTH: f64 = 1.25;
 
-/// The options of `peers/run real-large`.
+/// The options of `checks/peers/run real-large`.
 #[derive(Debug)]
 pub struct Options {
     is_quick: bool,

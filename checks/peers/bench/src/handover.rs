@@ -1,4 +1,4 @@
-//! `peers/run handover`: the time from stopping a leader to the standby's first reconcile, on a real API server.
+//! `checks/peers/run handover`: the time from stopping a leader to the standby's first reconcile, on a real API server.
 
 use crate::build::{self, Unbuilt};
 use crate::cluster::Cluster;

@@ -1,4 +1,4 @@
-//! `peers/run join`: the example `router` beside the same join on client-go, on a real server.
+//! `checks/peers/run join`: the example `router` beside the same join on client-go, on a real server.
 //!
 //! A side prints `N hosts` at its first snapshot, and then responds to each command with one line:
 //!

@@ -1,7 +1,7 @@
 //! Benchmarks of this library against its peers: the runner, and the code that the measured programs share.
 //!
 //! ```text
-//! peers/run ─► builds all sides ─► rounds: server ◄─ loopback ─► a side ─► one line of JSON ─► medians ─► bounds
+//! checks/peers/run ─► builds all sides ─► rounds: server ◄─ loopback ─► a side ─► one line of JSON ─► medians ─► bounds
 //! ```
 //!
 //! A *side* is a program that runs one job and prints one line, an [`Outcome`]. Sides run as separate processes, one at

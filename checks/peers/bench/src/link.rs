@@ -1,4 +1,4 @@
-//! `peers/run link`: the first sync of the [`exporter`](crate::exporter)'s sides, through a relay with a delay and a rate.
+//! `checks/peers/run link`: the first sync of the [`exporter`](crate::exporter)'s sides, through a relay with a delay and a rate.
 
 use crate::build::{self, Unbuilt};
 use crate::cluster::Cluster;

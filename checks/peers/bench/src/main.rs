@@ -1,4 +1,4 @@
-//! `peers/run COMMAND [OPTION...]`; the library describes the commands.
+//! `checks/peers/run COMMAND [OPTION...]`; the library describes the commands.
 //!
 //! Exit codes: 0 if every bound holds, 1 if one is missed, 2 for bad usage or a failed run, 3 if a peer cannot be
 //! built.
@@ -10,16 +10,16 @@ use informer_peers::{
 use std::process::ExitCode;
 
 const USAGE: &str =
-    "usage: peers/run real-large [--quick] [--only client-go,client-go-lean,kube-runtime,pod,lean,threads,
+    "usage: checks/peers/run real-large [--quick] [--only client-go,client-go-lean,kube-runtime,pod,lean,threads,
                                               one-arena,older,compact,indexed,projection]
-       peers/run crowd|join|many [--quick]
-       peers/run cache|link|webhook
-       peers/run exporter|static [--rounds N]
-       peers/run operator [--apps N] [--rounds N] [--only ours,defaults,update,update-defaults,apply,floor]
+       checks/peers/run crowd|join|many [--quick]
+       checks/peers/run cache|link|webhook
+       checks/peers/run exporter|static [--rounds N]
+       checks/peers/run operator [--apps N] [--rounds N] [--only ours,defaults,update,update-defaults,apply,floor]
                           [--ours FILE] [--secrets N] [--live FILE [--pods ready]] [--phases convergence]
-       peers/run overload [--cases queue,seats,hung,slow] [--only ours,controller-runtime] [--ours FILE]
-       peers/run fleet [--apps N] [--ours FILE]
-       peers/run handover [--pods N] [--rounds N]";
+       checks/peers/run overload [--cases queue,seats,hung,slow] [--only ours,controller-runtime] [--ours FILE]
+       checks/peers/run fleet [--apps N] [--ours FILE]
+       checks/peers/run handover [--pods N] [--rounds N]";
 
 fn main() -> ExitCode {
     let args: Vec<String> = std::env::args().skip(1).collect();
@@ -52,7 +52,7 @@ fn run(args: &[&str]) -> u8 {
     let measured = match measured {
         Ok(measured) => measured,
         Err(unbuilt) => {
-            eprintln!("peers/run: {unbuilt}");
+            eprintln!("checks/peers/run: {unbuilt}");
             return 3;
         }
     };
@@ -67,7 +67,7 @@ fn run(args: &[&str]) -> u8 {
             u8::from(!report.holds())
         }
         Err(error) => {
-            eprintln!("peers/run: {error}");
+            eprintln!("checks/peers/run: {error}");
             2
         }
     }

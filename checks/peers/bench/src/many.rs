@@ -1,4 +1,4 @@
-//! `peers/run many`: the cost of each of 100 and of 1,000 informers, on a real server.
+//! `checks/peers/run many`: the cost of each of 100 and of 1,000 informers, on a real server.
 //!
 //! Each informer has one handler, and watches a namespace with one ConfigMap. All sides run at once, so that they share the
 //! idle time and the updates. Only one at a time starts or stops informers.

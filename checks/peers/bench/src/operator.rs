@@ -1,6 +1,6 @@
-//! `peers/run operator`: the example operator beside the same operator on controller-runtime.
+//! `checks/peers/run operator`: the example operator beside the same operator on controller-runtime.
 //!
-//! Each side gets a new API server in each round, on which `operator-trial` of `peers/controllers` measures it.
+//! Each side gets a new API server in each round, on which `operator-trial` of `checks/peers/controllers` measures it.
 
 use crate::build::{self, Unbuilt};
 use crate::cluster::Cluster;

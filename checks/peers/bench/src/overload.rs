@@ -1,6 +1,6 @@
-//! `peers/run overload`: what the example operator, on its defaults, does to a cluster whose admission is slow.
+//! `checks/peers/run overload`: what the example operator, on its defaults, does to a cluster whose admission is slow.
 //!
-//! Each side gets a new API server for each case, on which `operator-trial` of `peers/controllers` measures it.
+//! Each side gets a new API server for each case, on which `operator-trial` of `checks/peers/controllers` measures it.
 
 mod cases;
 mod table;
@@ -27,7 +27,7 @@ const PEER: &str = "controller-runtime";
 /// The cluster that `operator-trial` sets up. It is passed as JSON.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Setup {
-    /// The program of `peers/controller-runtime/admission`.
+    /// The program of `checks/peers/controller-runtime/admission`.
     pub webhook: PathBuf,
     /// What is wrong with the cluster.
     pub trouble: Trouble,
@@ -114,7 +114,7 @@ pub struct Programs {
 ///
 /// If a program cannot be built here.
 pub fn build(options: &Options) -> Result<Programs, Unbuilt> {
-    // With the features of `peers/run operator`, so that both commands share one build of the library.
+    // With the features of `checks/peers/run operator`, so that both commands share one build of the library.
     let [trial, _] = build::trial_and_default_operator()?;
     let webhook = build::go("the webhook", PEER, "./admission")?;
     let mut operators = Vec::new();

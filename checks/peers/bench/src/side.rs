@@ -23,7 +23,7 @@ impl Task {
     ///
     /// # Panics
     ///
-    /// If they are missing. Start sides with `peers/run`.
+    /// If they are missing. Start sides with `checks/peers/run`.
     pub fn from_args() -> Self {
         Task::parse(std::env::args().skip(1)).expect("usage: SIDE HOST:PORT OBJECTS")
     }
@@ -40,7 +40,7 @@ impl Task {
     }
 }
 
-/// The results of a `peers/run cache` job, by row id.
+/// The results of a `checks/peers/run cache` job, by row id.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Figures(BTreeMap<String, f64>);

@@ -1,4 +1,4 @@
-//! `peers/run static`: the first sync of the [`exporter`](crate::exporter) on glibc, on musl, and on musl with mimalloc.
+//! `checks/peers/run static`: the first sync of the [`exporter`](crate::exporter) on glibc, on musl, and on musl with mimalloc.
 
 use crate::build::{self, Unbuilt};
 use crate::cluster::Cluster;

@@ -1,4 +1,4 @@
-//! `peers/run webhook`: the validator and the Pod mutator of the example `queues`, beside the same on controller-runtime.
+//! `checks/peers/run webhook`: the validator and the Pod mutator of the example `queues`, beside the same on controller-runtime.
 //!
 //! In each round, each side starts again and receives the same reviews over TLS. The sender checks every response.
 

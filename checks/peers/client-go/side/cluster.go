@@ -34,7 +34,7 @@ func CoreClient() *rest.RESTClient {
 func Client(apiPath string, version schema.GroupVersion, addToScheme func(*runtime.Scheme) error) *rest.RESTClient {
 	dir := os.Getenv("PEERS_CLUSTER")
 	if dir == "" {
-		log.Fatal("PEERS_CLUSTER is not set; start this program through peers/run")
+		log.Fatal("PEERS_CLUSTER is not set; start this program through checks/peers/run")
 	}
 	scheme := runtime.NewScheme()
 	Must(0, addToScheme(scheme))

@@ -1,4 +1,4 @@
-// Package side is what the programs share that are client-go's sides of a measurement (peers/bench is the other end).
+// Package side is what the programs share that are client-go's sides of a measurement (checks/peers/bench is the other end).
 package side
 
 import (

@@ -1,4 +1,4 @@
-// Command admission is the slow validating webhook of `peers/run overload`. It listens on loopback.
+// Command admission is the slow validating webhook of `checks/peers/run overload`. It listens on loopback.
 //
 // It prints its clientConfig as a line of JSON. When its standard input ends, it prints the largest number of requests
 // from -user that were waiting for a response at once, and exits.

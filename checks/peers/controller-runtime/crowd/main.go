@@ -1,4 +1,4 @@
-// Command crowd is the peer and the loader of `peers/run crowd`.
+// Command crowd is the peer and the loader of `checks/peers/run crowd`.
 //
 //	crowd                             gives a Service a Secret, and prints its peak RSS in MiB
 //	crowd load ETCD-URL COUNT BYTES   stores unrelated Secrets
@@ -23,7 +23,7 @@ import (
 
 func main() {
 	if os.Getenv("KUBECONFIG") == "" {
-		log.Fatal("start this program with peers/run")
+		log.Fatal("start this program with checks/peers/run")
 	}
 	ctrl.SetLogger(logr.Discard())
 	config := must(ctrl.GetConfig())

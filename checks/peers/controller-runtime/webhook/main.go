@@ -1,4 +1,4 @@
-// Command webhook has the validator and the Pod mutator of webhook/examples/queues.rs, for peers/run webhook. It runs no manager.
+// Command webhook has the validator and the Pod mutator of operator/webhook/examples/queues.rs, for checks/peers/run webhook. It runs no manager.
 //
 //	webhook webhooks --listen ADDRESS --cert-dir FOLDER
 package main

@@ -1,4 +1,4 @@
-//! What the programs of `peers/run operator` and `peers/run handover` share.
+//! What the programs of `checks/peers/run operator` and `checks/peers/run handover` share.
 
 use informer_tokio::{Client, Config, Resource};
 use std::path::PathBuf;
@@ -17,7 +17,7 @@ pub const APPS: Resource = Resource::namespaced("example.com", "v1", "apps", "Ap
 ///
 /// If the runner did not start this program.
 pub fn kubeconfig() -> Result<PathBuf> {
-    Ok(informer_peers::forms::kubeconfig().ok_or("start this program with peers/run")?)
+    Ok(informer_peers::forms::kubeconfig().ok_or("start this program with checks/peers/run")?)
 }
 
 /// Creates a client for the server that the runner started.

@@ -1,11 +1,11 @@
-//! Two sides of `peers/run exporter`. Usage: `kube-runtime-exporter cache|discard`.
+//! Two sides of `checks/peers/run exporter`. Usage: `kube-runtime-exporter cache|discard`.
 //!
 //! `cache` is the example `exporter` on kube-runtime, with the same small structs. `discard` is the floor: it receives the
 //! Pods as protobuf, and parses nothing.
 
 #[path = "exporter_http.rs"]
 mod http;
-#[path = "../../../examples/exporter/usage.rs"]
+#[path = "../../../../examples/exporter/usage.rs"]
 mod usage;
 
 use futures_util::{AsyncBufReadExt, StreamExt};

@@ -1,4 +1,4 @@
-//! kube-runtime's side of `peers/run many`: a task with a `watcher` and a `reflector` for each namespace.
+//! kube-runtime's side of `checks/peers/run many`: a task with a `watcher` and a `reflector` for each namespace.
 
 use futures_util::StreamExt;
 use informer_peers::many::{Informers, count_update, serve};

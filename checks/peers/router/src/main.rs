@@ -1,6 +1,6 @@
-//! Our side of `peers/run join`: the example `router`, with `side` in the place of its demo.
+//! Our side of `checks/peers/run join`: the example `router`, with `side` in the place of its demo.
 
-#[path = "../../../examples/router/kinds.rs"]
+#[path = "../../../../examples/router/kinds.rs"]
 mod kinds;
 mod side;
 

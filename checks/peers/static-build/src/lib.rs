@@ -1,11 +1,11 @@
-//! Our side of `peers/run static`: the example `exporter` on tokio. The two programs differ only in their allocator.
+//! Our side of `checks/peers/run static`: the example `exporter` on tokio. The two programs differ only in their allocator.
 
 // The example's modules name the blocking adapter, for types that both adapters export.
 extern crate informer_tokio as informer_blocking;
 
-#[path = "../../../examples/exporter/gauges.rs"]
+#[path = "../../../../examples/exporter/gauges.rs"]
 mod gauges;
-#[path = "../../../examples/exporter/usage.rs"]
+#[path = "../../../../examples/exporter/usage.rs"]
 mod usage;
 
 use gauges::Gauges;

@@ -1,7 +1,7 @@
 //! An async reconciler that blocks the only thread of its runtime, in a replica that holds the leader's Lease and a shard's.
 
 use informer_testkit::Cluster;
-use informer_tokio::core::leader::End;
+use informer_tokio::monitoring::ElectionEnd;
 use informer_tokio::{ManagerError, StopReason};
 use k8s_openapi::api::core::v1::{ConfigMap, Secret};
 use serde_json::{Value, json};
@@ -183,7 +183,7 @@ fn slow_runtime_that_is_stuck_for_a_minute_loses_the_leases_and_writes_nothing_a
             }
         });
         drop(release);
-        assert!(matches!(stuck.join(), Err(ManagerError::LeaseLost { cause: End::Expired, .. })));
+        assert!(matches!(stuck.join(), Err(ManagerError::LeaseLost { cause: ElectionEnd::Expired, .. })));
         assert_eq!(writes_of(&cluster, "first"), 0);
         standby.stop();
     };

@@ -1,7 +1,7 @@
 //! Whole operators: their reconciles, rollouts, permissions and CRDs.
 //!
 //! `cargo test` runs the tests on the simulator. The others are ignored: `.ci/run 'real kube|live cluster'` runs those that
-//! need a real server, and `peers/node/test` those in `node`.
+//! need a real server, and `checks/peers/node/test` those in `node`.
 
 mod blocked_runtime;
 mod decode_threads;
@@ -11,7 +11,7 @@ mod hung_calls;
 mod needs;
 mod node;
 mod numbers;
-mod one_way;
+mod reconciles;
 mod stacks;
 mod stale_tasks;
 mod stored;

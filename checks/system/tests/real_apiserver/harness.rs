@@ -74,7 +74,7 @@ impl Cluster {
         self.start_server_as(CERTIFICATE);
     }
 
-    /// The same, and it shows the certificate of this name (peers/apiserver/README.md has the list).
+    /// The same, and it shows the certificate of this name (checks/peers/apiserver/README.md has the list).
     pub(crate) fn start_server_as(&self, certificate: &str) {
         self.servers.start_server(certificate, NO_FLAGS).unwrap();
     }

@@ -1,8 +1,8 @@
-//! Against a real kube-apiserver and etcd on loopback (`peers/apiserver`): whether what we believe about the API is true.
+//! Against a real kube-apiserver and etcd on loopback (`checks/peers/apiserver`): whether what we believe about the API is true.
 //!
 //! ```text
-//! peers/apiserver/build
-//! export KUBEBUILDER_ASSETS=$(peers/apiserver/build --where | cut -d' ' -f2-)
+//! checks/peers/apiserver/build
+//! export KUBEBUILDER_ASSETS=$(checks/peers/apiserver/build --where | cut -d' ' -f2-)
 //! cargo test --test real_apiserver -- --ignored --skip ::slow_ --skip soak:: --test-threads 1
 //! ```
 //!

@@ -108,8 +108,10 @@ pub(crate) fn install(cluster: &Cluster, namespace: &str) -> (Apps, PathBuf) {
     let mut apps = Apps::connect(config).unwrap();
     apps.install().unwrap();
     apps.set_secret("initial").unwrap();
-    let manifests =
-        [include_str!("../../../examples/deploy/rbac.yaml"), include_str!("../../../examples/deploy/operator.yaml")];
+    let manifests = [
+        include_str!("../../../../examples/deploy/rbac.yaml"),
+        include_str!("../../../../examples/deploy/operator.yaml"),
+    ];
     for document in manifests.iter().flat_map(|manifest| manifest.split("\n---\n")) {
         let object: Value = serde_saphyr::from_str(document).unwrap();
         let version = object["apiVersion"].as_str().unwrap();

@@ -1,5 +1,5 @@
 //! The soak test: two fleets of the example operator, one with leader election and one with shards, under continuous edits
-//! and seeded faults. `conformance/soak` runs it, and conformance/README.md describes it.
+//! and seeded faults. `checks/system/soak` runs it, and checks/README.md describes it.
 
 pub(crate) mod editor;
 pub(crate) mod etcd;
@@ -68,7 +68,7 @@ struct Soak<'a> {
 }
 
 #[test]
-#[ignore = "run conformance/soak"]
+#[ignore = "run checks/system/soak"]
 fn soak() {
     if let Ok(identity) = env::var("REPLICA_IDENTITY") {
         return replica::run(&identity);
@@ -101,7 +101,7 @@ fn soak() {
 }
 
 fn setting(name: &str) -> String {
-    env::var(name).unwrap_or_else(|_| panic!("{name} is not set; run conformance/soak"))
+    env::var(name).unwrap_or_else(|_| panic!("{name} is not set; run checks/system/soak"))
 }
 
 impl<'a> Soak<'a> {

@@ -66,7 +66,7 @@ const PODS: usize = 20_000;
 /// The pauses differ by a part of the retry period, so that the server does not always return just before a timer is due.
 const PAUSES: [Duration; 3] = [Duration::from_secs(60), Duration::from_millis(60_700), Duration::from_millis(61_400)];
 
-/// It asserts the number of lists, and only prints the times. `conformance/README.md` has the results.
+/// It asserts the number of lists, and only prints the times. `checks/README.md` has the results.
 #[test]
 #[ignore = "needs a real API server and Go"]
 fn slow_paused_server_causes_no_list_of_20000_client_go_pods() {
@@ -105,7 +105,7 @@ fn slow_paused_server_causes_no_list_of_20000_client_go_pods() {
     }
 }
 
-/// Writes the Pods of `peers/run handover` into etcd.
+/// Writes the Pods of `checks/peers/run handover` into etcd.
 fn store_pods(cluster: &Cluster) {
     let program = Path::new(env!("CARGO_TARGET_TMPDIR")).join("client-go-pods");
     let mut go = Command::new("go");

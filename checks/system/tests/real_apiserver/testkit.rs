@@ -12,7 +12,7 @@ use serde_json::json;
 use std::fmt::Debug;
 use std::io::{Read, Write};
 
-const RBAC: &str = include_str!("../../../examples/deploy/rbac.yaml");
+const RBAC: &str = include_str!("../../../../examples/deploy/rbac.yaml");
 const MAPS: Resource = Resource::namespaced("", "v1", "configmaps", "ConfigMap");
 
 #[track_caller]
@@ -46,7 +46,7 @@ fn run_pods_and_kubeconfig_need_a_real_server() {
 fn the_example_operator_needs_the_rules_of_its_rbac_manifest() {
     let cluster = Cluster::real().unwrap();
     assert_fails(cluster.as_service_account("app-operator"), "\"app-operator\" not found");
-    cluster.apply(include_str!("../../../examples/deploy/crd.yaml")).unwrap();
+    cluster.apply(include_str!("../../../../examples/deploy/crd.yaml")).unwrap();
     cluster.apply("{apiVersion: v1, kind: Secret, metadata: {name: s}}").unwrap();
     cluster
         .apply("{apiVersion: example.com/v1, kind: App, metadata: {name: a}, spec: {image: i, replicas: 1, secret: s}}")

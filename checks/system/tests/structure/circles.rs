@@ -5,8 +5,9 @@
 use crate::source::{files, is_test, read};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The last part of each is a top-level module of its crate.
-const FOLDERS: [&str; 3] = ["core/src/operator", "core/src/reconcile", "runtime/src/operators/reconcile"];
+/// Each folder, after the one at which its paths from `crate` start.
+const FOLDERS: [(&str, &str); 2] =
+    [("operator/core/src", "operator/core/src"), ("runtime/src", "runtime/src/operators/reconcile")];
 
 /// A path from the crate root.
 type ItemPath = Vec<String>;
@@ -158,8 +159,7 @@ fn circle_is_found_through_every_form_of_import() {
 
 #[test]
 fn files_import_each_other_without_circles() {
-    for folder in FOLDERS {
-        let (above, _) = folder.rsplit_once('/').unwrap();
+    for (above, folder) in FOLDERS {
         let mut sources = Vec::new();
         for file in files(folder).iter().filter(|file| file.extension() == Some("rs".as_ref()) && !is_test(file)) {
             sources.push((file.strip_prefix(above).unwrap().to_str().unwrap().replace('\\', "/"), read(file)));

@@ -4,13 +4,15 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 const CORE: &str = "time rng fnv escape redact object guard event selector queue wire store decode reflector fifo listener lister informer \
-    operator controller reconcile credentials leader sharding __private";
-const RUNTIME: &str = "base client informers operators adapters __private";
+    controller credentials __private";
+const OPERATOR: &str = "json shell_word view field_mask fieldset openapi pruning api_versions unconverted releases installation \
+    status pods readiness ready_notes children volumes rollout plan needs controller reconcile leader sharding __private";
+const RUNTIME: &str = "base client informers operators metrics adapters __private";
 /// The layers inside each of the runtime's top-level modules.
 const RUNTIME_PARTS: [(&str, &str); 5] = [
     ("base", "error sync clock guard observe"),
     ("client", "config transport api"),
-    ("informers", "cache handler informer events factory workqueue"),
+    ("informers", "cache handler informer events factory workqueue metrics"),
     ("operators", "permissions plan external reconcile controller testing metrics leader sharding manager program"),
     ("adapters", "executor wrappers exports prelude"),
 ];
@@ -85,6 +87,7 @@ fn faults(folder: &str, parent: &str, order: &str) -> Vec<String> {
 #[test]
 fn modules_import_only_lower_layers() {
     let mut found = faults("core/src", "crate::", CORE);
+    found.extend(faults("operator/core/src", "crate::", OPERATOR));
     found.extend(faults("runtime/src", "crate::", RUNTIME));
     for (part, order) in RUNTIME_PARTS {
         found.extend(faults(&format!("runtime/src/{part}"), &format!("crate::{part}::"), order));

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 #[test]
 fn troubleshooting_quotes_real_messages() {
-    let webhooks: String = files("webhook/src").into_iter().map(read).collect();
+    let webhooks: String = files("operator/webhook/src").into_iter().map(read).collect();
     // A backslash at the end of a line continues a string literal.
     let source: String = (libraries() + &webhooks).split("\\\n").map(str::trim_start).collect();
     let quotes = first_column("docs/troubleshooting.md", "Message");
@@ -36,7 +36,9 @@ fn links_lead_to_files_and_headings() {
         ["README.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "INTERNALS.md", "CHANGELOG.md"].map(PathBuf::from);
     let pages = files("docs").into_iter().filter(|path| path.extension().is_some_and(|extension| extension == "md"));
     let mut broken = Vec::new();
-    for page in pages.chain(top_level).chain(["examples/README.md", "peers/README.md"].map(PathBuf::from)) {
+    for page in pages.chain(top_level).chain(
+        ["examples/README.md", "checks/README.md", "checks/README.md", "checks/peers/README.md"].map(PathBuf::from),
+    ) {
         let prose: String = read(&page).split("```").step_by(2).collect();
         let links = prose.split("](").skip(1).map(|rest| rest.split(')').next().unwrap());
         for link in links.filter(|link| !link.contains("://")) {
@@ -52,7 +54,8 @@ fn links_lead_to_files_and_headings() {
 
 #[test]
 fn architecture_names_real_files() {
-    let sources = [files("core/src"), files("runtime/src"), files("runtime/tests"), files("webhook/src")].concat();
+    let sources =
+        ["core/src", "runtime/src", "runtime/tests", "operator/core/src", "operator/webhook/src"].map(files).concat();
     let page = read("ARCHITECTURE.md");
     let named: Vec<_> = page.split('`').skip(1).step_by(2).filter(|span| span.ends_with(".rs")).collect();
     assert!(named.len() > 20, "{named:?}");

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 pub(crate) fn root() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
 }
 
 /// The file at this path from the root.
@@ -33,9 +33,9 @@ pub(crate) fn is_test(path: &Path) -> bool {
     path.with_extension("").iter().any(|part| part == "tests" || part == "model" || part == "schedules")
 }
 
-/// The source of the core and the runtime, without their tests.
+/// The source of the core, the operator and the runtime, without their tests.
 pub(crate) fn libraries() -> String {
-    let paths = files("core/src").into_iter().chain(files("runtime/src"));
+    let paths = ["core/src", "operator/core/src", "runtime/src"].into_iter().flat_map(files);
     let sources = paths.filter(|path| path.extension().is_some_and(|extension| extension == "rs") && !is_test(path));
     sources.map(|path| read(path).split("mod tests {").next().unwrap().to_string()).collect()
 }

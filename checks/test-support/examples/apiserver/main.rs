@@ -1,4 +1,4 @@
-//! The program behind `peers/apiserver/run`, whose README has the commands. It is an example, so that it shares the tests' build.
+//! The program behind `checks/peers/apiserver/run`, whose README has the commands. It is an example, so that it shares the tests' build.
 //!
 //! The launcher's servers end with the process that started them. So `start` leaves a supervisor in the background, and the
 //! other commands send it their request over a Unix socket in the cluster's folder.

@@ -1,4 +1,4 @@
-//! [`Cluster`]: the server of `peers/apiserver` with the users and certificates of its README, on the test kit's launcher.
+//! [`Cluster`]: the server of `checks/peers/apiserver` with the users and certificates of its README, on the test kit's launcher.
 //!
 //! Unlike with `informer_testkit::Cluster`, clients connect straight to kube-apiserver, so they use TLS and HTTP/2.
 
@@ -151,7 +151,7 @@ impl Cluster {
     }
 }
 
-/// The folder of the programs that `peers/apiserver/build` has built.
+/// The folder of the programs that `checks/peers/apiserver/build` has built.
 pub fn built_programs() -> Result<PathBuf, BoxError> {
     let output =
         Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../peers/apiserver/build")).arg("--where").output()?;

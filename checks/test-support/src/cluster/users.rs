@@ -1,4 +1,4 @@
-//! Writes the certificates, tokens and kubeconfigs that `peers/apiserver/README.md` lists.
+//! Writes the certificates, tokens and kubeconfigs that `checks/peers/apiserver/README.md` lists.
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use informer_testkit::BoxError;

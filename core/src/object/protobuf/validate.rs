@@ -2,7 +2,7 @@
 //!
 //! Those types are generated from the same definitions as the tables. They accept every value of the right JSON type, except
 //! for some timestamps, `null` elements and invalid embedded JSON, and require only [`REQUIRED_TIMES`].
-//! `peers/protobuf/check-types` compares their source with the tables and with that list.
+//! `checks/peers/protobuf/check-types` compares their source with the tables and with that list.
 
 use super::node::{Members, Node};
 use super::reader::Invalid;

@@ -1,7 +1,7 @@
 //! The example on a real kube-apiserver, of which each test starts its own.
 //!
 //! ```text
-//! peers/apiserver/build
+//! checks/peers/apiserver/build
 //! cargo test -p example-kube-operator -- --include-ignored --test-threads 1
 //! ```
 #![cfg(unix)]

@@ -35,7 +35,7 @@ pub(super) const VERBS: [&str; 15] = [
 /// an update may read the object first.
 ///
 /// ```
-/// # mod informer_tokio { pub use informer_core::{Resource, operator::Need}; }
+/// # mod informer_tokio { pub use {informer_core::Resource, informer_operator::Need}; }
 /// use informer_tokio::{Need, Resource};
 ///
 /// const PODS: Resource = Resource::namespaced("", "v1", "pods", "Pod");

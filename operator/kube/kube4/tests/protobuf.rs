@@ -38,7 +38,7 @@ where
 }
 
 #[test]
-#[ignore = "needs the Go module k8s.io/api, which peers/protobuf/generate --check downloads"]
+#[ignore = "needs the Go module k8s.io/api, which checks/peers/protobuf/generate --check downloads"]
 fn every_field_equals_its_json() {
     compare::<core::Pod>("core");
     compare::<core::Node>("core");

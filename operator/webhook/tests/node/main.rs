@@ -1,6 +1,6 @@
 //! The life of an operator with webhooks on a real node, by the manual's own commands and under steady writes.
 //!
-//! `peers/node/test-webhooks` runs these tests. They drain the node, so they share it with no others.
+//! `checks/peers/node/test-webhooks` runs these tests. They drain the node, so they share it with no others.
 #![cfg(unix)]
 
 mod site;

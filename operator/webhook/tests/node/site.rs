@@ -6,8 +6,13 @@ use std::sync::{Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 use tempfile::TempDir;
 
-const PAGES: [&str; 5] =
-    ["running-webhooks.md", "lifecycle.md", "deployment.md", "crd-design.md", "../webhook/moving-out-of-helm.md"];
+const PAGES: [&str; 5] = [
+    "running-webhooks.md",
+    "lifecycle.md",
+    "deployment.md",
+    "crd-design.md",
+    "../operator/webhook/moving-out-of-helm.md",
+];
 const TIMEOUT: Duration = Duration::from_secs(300);
 
 /// The manual's placeholders, and the names of its other examples.
@@ -38,7 +43,7 @@ impl Site {
     /// A shell on the node.
     pub(crate) fn new() -> Site {
         // Anywhere else, kubectl would reach the developer's own cluster.
-        assert!(std::env::var_os("INFORMER_ON_NODE").is_some(), "run this test with peers/node/test-webhooks");
+        assert!(std::env::var_os("INFORMER_ON_NODE").is_some(), "run this test with checks/peers/node/test-webhooks");
         let node = NODE.lock().expect("a failed test leaves its objects behind");
         Site::start(None, Some(node))
     }
@@ -60,7 +65,7 @@ impl Site {
     /// Runs the one code block or span of the manual that contains `part`.
     #[track_caller]
     pub(crate) fn follow(&self, part: &str) {
-        let docs = Path::new(env!("CARGO_MANIFEST_DIR")).with_file_name("docs");
+        let docs = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs");
         let manual = PAGES.map(|page| std::fs::read_to_string(docs.join(page)).unwrap()).concat();
         let manual = manual.replace("```sh\n", "`").replace("```", "`");
         let found = Vec::from_iter(manual.split('`').skip(1).step_by(2).filter(|code| code.contains(part)));

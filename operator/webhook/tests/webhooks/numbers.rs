@@ -1,4 +1,4 @@
-//! The spelling of a number changes nothing. `conformance/arbitrary-precision` runs these tests again with that
+//! The spelling of a number changes nothing. `checks/arbitrary-precision` runs these tests again with that
 //! feature of serde_json, under which a `Value` keeps the spelling.
 
 use informer_tokio::prelude::*;

@@ -3,7 +3,7 @@
 use super::super::adapter::triggers::itself;
 use super::super::support::{factory, fast_retries, serve, warnings_with};
 use super::*;
-use informer_runtime::operators::testing::AnyFactory;
+use informer_runtime::informers::factory::any_factory::AnyFactory;
 use std::sync::OnceLock;
 
 #[test]

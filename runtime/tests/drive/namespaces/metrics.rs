@@ -4,7 +4,7 @@ use super::*;
 use informer_runtime::adapters::exports::monitoring::MetricsCollector;
 use informer_runtime::adapters::exports::prometheus_client::encoding::text::encode;
 use informer_runtime::adapters::exports::prometheus_client::registry::Registry;
-use informer_runtime::operators::testing::AnyFactory;
+use informer_runtime::informers::factory::any_factory::AnyFactory;
 
 /// Stands in for an adapter's factory.
 #[derive(Clone)]

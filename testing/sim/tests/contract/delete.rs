@@ -1,4 +1,4 @@
-//! Deletion and metadata validation. `conformance/tests/real_apiserver/compare/deleting.rs` compares the same requests
+//! Deletion and metadata validation. `checks/system/tests/real_apiserver/compare/deleting.rs` compares the same requests
 //! with a real kube-apiserver; these tests check versions, times and events.
 
 use crate::support::*;

@@ -1,6 +1,6 @@
 //! [`Servers`]: starts and restarts etcd and kube-apiserver, and copies etcd's data.
 //!
-//! This is the project's only launcher of a real server. Our own tests and `peers/apiserver/run` use it through `__private`.
+//! This is the project's only launcher of a real server. Our own tests and `checks/peers/apiserver/run` use it through `__private`.
 
 use super::credentials::{self, random};
 use super::gateway::Gateway;

@@ -248,7 +248,7 @@ fn wait_idle_follows_an_optional_kind(cluster: Cluster) {
         (databases.is_installed(), databases.lister().len())
     };
     assert_eq!(state(), (false, 0));
-    cluster.apply_file("../examples/src/bugs/crd.yaml").unwrap();
+    cluster.apply_file("../../examples/src/bugs/crd.yaml").unwrap();
     assert_eq!(state(), (true, 0));
     cluster.apply("{apiVersion: example.com/v1, kind: Database, metadata: {name: a}}").unwrap();
     assert_eq!(state(), (true, 1));
@@ -304,7 +304,7 @@ fn fault_rules_match_the_same_requests(cluster: Cluster) {
 }
 
 fn mistakes_in_a_test_get_an_error_that_names_them(cluster: Cluster) {
-    cluster.apply_file("../examples/src/bugs/crd.yaml").unwrap();
+    cluster.apply_file("../../examples/src/bugs/crd.yaml").unwrap();
     let [factory, empty] = [(); 2].map(|()| cluster.factory::<Factory>().unwrap());
     let _widgets = factory.informer::<crate::types::Widget>();
     let database = "{apiVersion: example.com/v1, kind: Database, metadata: {name: a}, replicas: -1}";

@@ -1,4 +1,4 @@
-//! What a side of `peers/run real-large` does after its sync.
+//! What a side of `checks/peers/run real-large` does after its sync.
 //!
 //! The side prints its [`Outcome`] and keeps watching. For each line on standard input, it prints the number of updates
 //! that its handler has received. It exits at the end of that input.

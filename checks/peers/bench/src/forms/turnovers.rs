@@ -1,4 +1,4 @@
-//! The turnovers of `peers/run real-large`. In a turnover, every Pod is changed once.
+//! The turnovers of `checks/peers/run real-large`. In a turnover, every Pod is changed once.
 //!
 //! The sides sync one after another and keep running, so that all receive the same updates.
 

@@ -1,4 +1,4 @@
-//! The commands of a side of `peers/run many`, one per line. The side responds to each with a [`Reply`].
+//! The commands of a side of `checks/peers/run many`, one per line. The side responds to each with a [`Reply`].
 //!
 //! | Command | Effect |
 //! |---|---|

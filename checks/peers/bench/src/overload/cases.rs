@@ -1,4 +1,4 @@
-//! The four clusters of `peers/run overload`.
+//! The four clusters of `checks/peers/run overload`.
 
 use super::APP_COUNT;
 use serde::{Deserialize, Serialize};

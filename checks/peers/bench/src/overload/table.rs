@@ -1,4 +1,4 @@
-//! Turns the trials of `peers/run overload` into rows and bounds.
+//! Turns the trials of `checks/peers/run overload` into rows and bounds.
 
 use super::cases::Case;
 use super::{APP_COUNT, OURS, PEER, Trial};

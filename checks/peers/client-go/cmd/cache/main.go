@@ -1,4 +1,4 @@
-// Command cache is client-go's side of `peers/run cache`. peers/bench/src/cache.rs describes its jobs and its output.
+// Command cache is client-go's side of `checks/peers/run cache`. checks/peers/bench/src/cache.rs describes its jobs and its output.
 //
 //	cache store|queue|reconcile|relist|additions|one-key OBJECTS
 package main

@@ -9,7 +9,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 )
 
-// What objects are like: as Tiny in peers/bench/src/cache.rs, which says why.
+// What objects are like: as Tiny in checks/peers/bench/src/cache.rs, which says why.
 const (
 	inNamespace = 500
 	inPart      = 8_340

@@ -1,4 +1,4 @@
-// Command exporter is examples/exporter.rs on client-go, for peers/run exporter. All forms read protobuf.
+// Command exporter is examples/exporter.rs on client-go, for checks/peers/run exporter. All forms read protobuf.
 //
 //	exporter defaults   caches whole Pods
 //	exporter tuned      has a transform that keeps only the fields that it reads

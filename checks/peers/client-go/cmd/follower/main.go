@@ -1,4 +1,4 @@
-// Command follower is client-go's side of conformance/control-planes.
+// Command follower is client-go's side of checks/control-planes.
 //
 // It caches the ConfigMaps of the namespace "quiet", and the resources that its arguments name. Whenever the caches have
 // changed, it prints their versions by name as JSON.

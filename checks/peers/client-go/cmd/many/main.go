@@ -1,6 +1,6 @@
-// Command many is client-go's side of peers/run many, and the writer of its ConfigMaps.
+// Command many is client-go's side of checks/peers/run many, and the writer of its ConfigMaps.
 //
-//	many watch                             runs the commands that peers/bench/src/many/side.rs describes
+//	many watch                             runs the commands that checks/peers/bench/src/many/side.rs describes
 //	many write ETCD-URL NAMESPACES COUNT   writes to the ConfigMap of each namespace in turn, 200 times a second
 package main
 

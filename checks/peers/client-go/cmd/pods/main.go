@@ -1,6 +1,6 @@
 // Command pods provides varied Pods for benchmarks, and the objects that route to Pods.
 //
-//	pods load ETCD-URL OBJECTS small|large   writes them into the etcd of peers/apiserver, and prints their mean size
+//	pods load ETCD-URL OBJECTS small|large   writes them into the etcd of checks/peers/apiserver, and prints their mean size
 //	pods restart ETCD-URL OBJECTS FIRST COUNT RESTARTS AT-ONCE PER-SECOND
 //	                                         sets the restarts of some of the large Pods there
 //	pods routes ETCD-URL SERVICES            writes Services with their Ingresses, EndpointSlices and TLS Secrets there

@@ -1,8 +1,8 @@
-// Command real is client-go's side of `peers/run real-large`: a typed shared informer of Pods with one handler.
-// It drops managedFields if PEERS_FORM is "lean" (peers/bench/src/forms.rs).
+// Command real is client-go's side of `checks/peers/run real-large`: a typed shared informer of Pods with one handler.
+// It drops managedFields if PEERS_FORM is "lean" (checks/peers/bench/src/forms.rs).
 //
-// It takes HOST:PORT OBJECTS, and prints one line of JSON (peers/bench/src/side.rs). It then responds to each line on
-// standard input with the number of updates so far (peers/bench/src/forms/side.rs).
+// It takes HOST:PORT OBJECTS, and prints one line of JSON (checks/peers/bench/src/side.rs). It then responds to each line on
+// standard input with the number of updates so far (checks/peers/bench/src/forms/side.rs).
 package main
 
 import (

@@ -1,4 +1,4 @@
-// Command router is examples/router.rs on client-go, for peers/run join. Both forms read protobuf.
+// Command router is examples/router.rs on client-go, for checks/peers/run join. Both forms read protobuf.
 //
 //	router lean    caches whole objects without managedFields
 //	router tuned   has a transform that keeps only the fields that it reads

@@ -13,7 +13,7 @@ import (
 	"informer.test/peers/client-go/side"
 )
 
-// proxy keeps the latest snapshot, and responds to the commands that peers/bench/src/join.rs describes.
+// proxy keeps the latest snapshot, and responds to the commands that checks/peers/bench/src/join.rs describes.
 type proxy struct {
 	sync.Mutex
 	meter    side.Meter

@@ -1,4 +1,4 @@
-//! The floor of `peers/run operator`: sends the fewest requests that are safe, and discards the responses.
+//! The floor of `checks/peers/run operator`: sends the fewest requests that are safe, and discards the responses.
 //!
 //! It watches and caches the Apps and their children, as an operator must. It compares nothing, and has no Lease. Like an operator,
 //! it runs until it is terminated.

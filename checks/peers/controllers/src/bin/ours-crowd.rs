@@ -1,4 +1,4 @@
-//! `ours-crowd default|pages`: gives a Service a Secret, and prints its peak RSS in MiB. For `peers/run crowd`.
+//! `ours-crowd default|pages`: gives a Service a Secret, and prints its peak RSS in MiB. For `checks/peers/run crowd`.
 
 use informer_controller_sides::{Result, connect};
 use informer_peers::meter::peak_mib_of;

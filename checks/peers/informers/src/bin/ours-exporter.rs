@@ -1,11 +1,11 @@
-//! Our side of `peers/run exporter`: the example `exporter` on either adapter. Usage: `ours-exporter threads|tokio|shared|pages|streaming`.
+//! Our side of `checks/peers/run exporter`: the example `exporter` on either adapter. Usage: `ours-exporter threads|tokio|shared|pages|streaming`.
 //!
 //! `pages` and `streaming` are `tokio` with those list strategies. `shared` also watches four empty namespaces on the same connection.
 //! `plain` accepts no gzip, as in a Pod. `distant` always accepts it, and has the large HTTP/2 window.
 
-#[path = "../../../../examples/exporter/gauges.rs"]
+#[path = "../../../../../examples/exporter/gauges.rs"]
 mod gauges;
-#[path = "../../../../examples/exporter/usage.rs"]
+#[path = "../../../../../examples/exporter/usage.rs"]
 mod usage;
 
 use gauges::Gauges;

@@ -1,4 +1,4 @@
-//! Our side of `peers/run many`. Usage: `ours-many threads|tokio`.
+//! Our side of `checks/peers/run many`. Usage: `ours-many threads|tokio`.
 
 use informer_blocking::{Config, InformerSpec, Notification};
 use informer_peers::many::{Informers, count_update, serve};

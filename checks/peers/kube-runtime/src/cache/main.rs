@@ -1,4 +1,4 @@
-//! kube-runtime's side of `peers/run cache`. `informer_peers::cache` describes its jobs.
+//! kube-runtime's side of `checks/peers/run cache`. `informer_peers::cache` describes its jobs.
 
 mod queue;
 mod readers;

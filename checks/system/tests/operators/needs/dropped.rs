@@ -1,7 +1,7 @@
 //! A status field that the server drops, because the CRD was rolled back under a running operator.
 
 use super::*;
-use crate::one_way::condition;
+use crate::reconciles::condition;
 use std::sync::Mutex;
 
 /// Counts what an operator does.
@@ -36,7 +36,7 @@ fn operator(sites: &Sites, counts: &Arc<Counts>) -> Operator {
                     cx.report(&site, |fields: &mut Fields| fields.record = Some(record))?;
                     cx.save_status(&site).await?;
                 }
-                cx.apply_child(&site, crate::one_way::config_map(site.key().name(), "")).await?;
+                cx.apply_child(&site, crate::reconciles::config_map(site.key().name(), "")).await?;
                 counts.reconciles.fetch_add(1, Ordering::SeqCst);
                 Ok(End::complete())
             }

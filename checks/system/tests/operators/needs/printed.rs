@@ -15,10 +15,10 @@ fn with_image(image: &str) -> ManifestOptions {
 #[test]
 fn files_in_examples_deploy_are_the_printed_manifests() {
     let files = concat!(
-        include_str!("../../../../examples/deploy/crd.yaml"),
-        include_str!("../../../../examples/deploy/crd-policy.yaml"),
-        include_str!("../../../../examples/deploy/rbac.yaml"),
-        include_str!("../../../../examples/deploy/operator.yaml"),
+        include_str!("../../../../../examples/deploy/crd.yaml"),
+        include_str!("../../../../../examples/deploy/crd-policy.yaml"),
+        include_str!("../../../../../examples/deploy/rbac.yaml"),
+        include_str!("../../../../../examples/deploy/operator.yaml"),
     );
     let options = with_image("registry.example.com/app-operator:0.3.0");
     let printed = manifests(&tasks::operator(Release::new(None)), &options);
@@ -58,7 +58,7 @@ fn simulator_takes_the_manifests() {
 fn alerts_in_examples_deploy_are_the_printed_ones() {
     let options = ManifestOptions { only_alerts: true, ..ManifestOptions::default() };
     let printed = manifests(&tasks::operator(Release::new(None)), &options);
-    let file = include_str!("../../../../examples/deploy/prometheus/alerts.yaml");
+    let file = include_str!("../../../../../examples/deploy/prometheus/alerts.yaml");
     assert!(printed == file, "put this into examples/deploy/prometheus/alerts.yaml:\n{printed}");
 }
 

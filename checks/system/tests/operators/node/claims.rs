@@ -2,8 +2,8 @@
 
 use super::namespace::{Namespace, output, wait_for};
 use super::postgres::{self, IMAGE, NEXT_IMAGE, commit_row, works};
-use crate::one_way::Db;
-use crate::one_way::claims::{Engine, commands, engine_crd, engines, owned_by};
+use crate::reconciles::Db;
+use crate::reconciles::claims::{Engine, commands, engine_crd, engines, owned_by};
 use informer_tokio::prelude::*;
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::Secret;

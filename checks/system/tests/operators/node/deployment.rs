@@ -1,4 +1,4 @@
-//! The printed Deployment, with the operator in its Pods. `peers/node/test` imports `examples/flagged_operator.rs` as the image.
+//! The printed Deployment, with the operator in its Pods. `checks/peers/node/test` imports `examples/flagged_operator.rs` as the image.
 
 use super::namespace::{Namespace, output, wait_for};
 use std::path::Path;

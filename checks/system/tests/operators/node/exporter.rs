@@ -1,4 +1,4 @@
-//! The example `exporter` in a Pod, from its manifest. `peers/node/test` imports the image.
+//! The example `exporter` in a Pod, from its manifest. `checks/peers/node/test` imports the image.
 
 use super::namespace::{Namespace, wait_for};
 use serde_json::json;
@@ -8,7 +8,7 @@ use serde_json::json;
 fn exporter_runs_as_a_pod_and_agrees_with_the_quota() {
     let namespace = Namespace::new("exporter");
     let name = &namespace.name;
-    namespace.apply(include_str!("../../../../examples/exporter/deploy.yaml").replace("monitoring", name));
+    namespace.apply(include_str!("../../../../../examples/exporter/deploy.yaml").replace("monitoring", name));
     let container = json!({
         "name": "main", "image": "postgres:17.5", "command": ["sleep", "999"], "resources": {"requests": {"cpu": "20m"}},
     });

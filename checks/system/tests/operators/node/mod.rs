@@ -1,4 +1,4 @@
-//! Operators under a real kubelet, with PostgreSQL. `peers/node/test` runs these tests, in parallel on one node.
+//! Operators under a real kubelet, with PostgreSQL. `checks/peers/node/test` runs these tests, in parallel on one node.
 
 mod claims;
 mod deployment;

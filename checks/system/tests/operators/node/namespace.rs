@@ -1,6 +1,6 @@
 //! [`Namespace`]: one test's part of the node.
 
-use crate::one_way::crd;
+use crate::reconciles::crd;
 use informer_runtime::__private::{ManifestOptions, crds, manifests};
 use informer_tokio::prelude::*;
 use serde_json::{Value, json};
@@ -22,7 +22,7 @@ pub(super) struct Namespace {
 impl Namespace {
     pub(super) fn new(prefix: &str) -> Self {
         // Anywhere else, kubectl would reach the developer's own cluster.
-        assert!(std::env::var_os("INFORMER_ON_NODE").is_some(), "run this test with peers/node/test");
+        assert!(std::env::var_os("INFORMER_ON_NODE").is_some(), "run this test with checks/peers/node/test");
         let namespace = Namespace { name: format!("{prefix}-{}", std::process::id()) };
         namespace.kubectl(&format!("create namespace {}", namespace.name));
         namespace.kubectl("wait --for=create --timeout=5m serviceaccount/default");

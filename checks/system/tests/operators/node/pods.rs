@@ -2,7 +2,7 @@
 
 use super::namespace::{Namespace, wait_for};
 use super::postgres::{self, IMAGE};
-use crate::one_way::{Db, config_map, log};
+use crate::reconciles::{Db, config_map, log};
 use informer_tokio::prelude::*;
 use k8s_openapi::api::apps::v1::{DaemonSet, Deployment, ReplicaSet, StatefulSet};
 use k8s_openapi::api::batch::v1::{CronJob, Job};
@@ -85,7 +85,7 @@ fn missing_image() -> Value {
 fn await_ready(namespace: &Namespace, name: &str, expected: &str) -> String {
     wait_for(&format!("{name} to say {expected}"), || {
         let db = namespace.get(&format!("db/{name}"));
-        let ready = crate::one_way::condition(&db, "Ready");
+        let ready = crate::reconciles::condition(&db, "Ready");
         let text = ["reason", "message"].map(|member| ready[member].as_str().unwrap_or_default()).join(": ");
         if ready["observedGeneration"] == db["metadata"]["generation"] && text.contains(expected) {
             Ok(text)

@@ -2,7 +2,7 @@
 
 use super::namespace::{Namespace, wait_for};
 use super::postgres::{self, IMAGE, NEXT_IMAGE};
-use crate::one_way::Db;
+use crate::reconciles::Db;
 use informer_tokio::prelude::*;
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::Secret;

@@ -103,7 +103,7 @@ impl Scene {
     }
 
     fn hold_caches(&self, is_held: bool) {
-        informer_runtime::operators::testing::AnyFactory::core(&self.factory).hold(is_held);
+        informer_runtime::informers::factory::any_factory::AnyFactory::core(&self.factory).hold(is_held);
     }
 
     /// Replaces the terminating parent on the simulator, and keeps its claim from the garbage collector.

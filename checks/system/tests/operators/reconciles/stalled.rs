@@ -64,7 +64,7 @@ mod live {
         assert_eq!(stalled(&site, "invalid")["reason"], "GaveUp");
 
         let (_, section) =
-            include_str!("../../../../docs/stored-formats.md").split_once("condition `Stalled`").unwrap();
+            include_str!("../../../../../docs/stored-formats.md").split_once("condition `Stalled`").unwrap();
         let command = section.split("```").nth(1).unwrap().strip_prefix("sh").unwrap();
         // Other tests share the cluster.
         let command = command.replace("sites", "dbs").replace(" -A ", " -n stalled ");

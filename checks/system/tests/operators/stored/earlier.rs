@@ -15,7 +15,7 @@
 
 use super::databases::{Share, operator};
 use super::{Objects, put};
-use crate::one_way::condition;
+use crate::reconciles::condition;
 use informer_blocking::prelude::Child;
 use informer_operator::__private::needs::mark_release;
 use informer_runtime::__private::{ManifestOptions, manifests};

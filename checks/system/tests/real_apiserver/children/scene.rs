@@ -7,7 +7,7 @@ use informer_blocking::prelude::*;
 use informer_blocking::queues::RateLimiter;
 use informer_blocking::{MetadataOnly, RunningController};
 use informer_core::controller::Verdict;
-use informer_runtime::operators::testing::AnyFactory;
+use informer_runtime::informers::factory::any_factory::AnyFactory;
 use informer_testkit::Cluster;
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{ConfigMap, PersistentVolumeClaim, Secret};

@@ -1,6 +1,6 @@
 //! Which resources exist: the validation and versions of CRDs, the built-in kinds, and the objects of a new cluster.
 
-#[path = "../../../../sim/tests/contract/cases.rs"]
+#[path = "../../../../../testing/sim/tests/contract/cases.rs"]
 mod cases;
 
 use super::{differing, normal};

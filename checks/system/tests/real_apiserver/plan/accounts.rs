@@ -49,7 +49,7 @@ fn policy_of_the_manual_allows_a_plan_and_rejects_real_writes() {
     let scene = Scene::new("policy");
     let next = install(&scene);
     let config = account("planner", "get, list, watch, create, update, patch, delete");
-    let manual = include_str!("../../../../docs/plan.md");
+    let manual = include_str!("../../../../../docs/plan.md");
     let policy = manual.split("```yaml\n").nth(1).and_then(|rest| rest.split("```").next()).unwrap();
     cluster().apply(&policy.replace("serviceaccount:operators:", "serviceaccount:default:")).unwrap();
 

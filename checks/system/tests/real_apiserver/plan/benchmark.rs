@@ -1,4 +1,4 @@
-//! Times a plan without changes beside the sync of a restart. `conformance/README.md` has the results.
+//! Times a plan without changes beside the sync of a restart. `checks/README.md` has the results.
 
 use super::*;
 use crate::harness::PATIENCE;

@@ -1,4 +1,4 @@
-//! The operator of `one_way::histories`, with the same children. `IMAGE` is its revision, and `NAMESPACE` what it watches.
+//! The operator of `reconciles::histories`, with the same children. `IMAGE` is its revision, and `NAMESPACE` what it watches.
 
 use informer_tokio::prelude::*;
 use k8s_openapi::api::apps::v1::StatefulSet;

@@ -1,4 +1,4 @@
-//! A replica of the released example operator. It is not part of this test binary: `conformance/soak` builds it in place of
+//! A replica of the released example operator. It is not part of this test binary: `checks/system/soak` builds it in place of
 //! that release's `operator.rs`.
 
 use example_operator::tasks::{Release, declare};

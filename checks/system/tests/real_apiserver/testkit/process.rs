@@ -102,7 +102,7 @@ fn environment_mistakes_are_named() {
 #[test]
 fn unsupported_cel_rule_gives_one_visible_warning() {
     if env::var_os(ROLE).is_some() {
-        let crd = include_str!("../../../../examples/src/bugs/crd.yaml");
+        let crd = include_str!("../../../../../examples/src/bugs/crd.yaml");
         let crd = crd.replace("minimum: 0", "x-kubernetes-validations: [{rule: 'self.?a.hasValue()'}]");
         return (0..2).for_each(|_| Cluster::simulated().unwrap().apply(&crd).unwrap());
     }

@@ -1,5 +1,5 @@
 //! Compares with the protobuf and JSON pairs in the Go module `k8s.io/api`, in which every field of every kind is set.
-//! `peers/protobuf/generate --check` downloads the modules.
+//! `checks/peers/protobuf/generate --check` downloads the modules.
 
 use super::*;
 use crate::decode::Codec;
@@ -16,7 +16,10 @@ fn testdata(version: &str) -> PathBuf {
     let under = |variable, path| Some(Path::new(&env::var_os(variable)?).join(path));
     let cache = under("GOMODCACHE", "").or_else(|| under("GOPATH", "pkg/mod")).or_else(|| under("HOME", "go/pkg/mod"));
     let folder = cache.unwrap_or_default().join(format!("k8s.io/api@{version}/testdata/HEAD"));
-    assert!(folder.is_dir(), "k8s.io/api {version} is not in the Go module cache; run peers/protobuf/generate --check");
+    assert!(
+        folder.is_dir(),
+        "k8s.io/api {version} is not in the Go module cache; run checks/peers/protobuf/generate --check"
+    );
     folder
 }
 

@@ -1,4 +1,4 @@
-//! Fields that the server derives from others. `conformance/tests/operators` checks them against the server's defaults.
+//! Fields that the server derives from others. `checks/system/tests/operators` checks them against the server's defaults.
 
 use super::server::Server;
 use super::*;

@@ -1,4 +1,4 @@
-//! The rules for children. `conformance/tests/real_apiserver/children` checks them against a real server.
+//! The rules for children. `checks/system/tests/real_apiserver/children` checks them against a real server.
 
 mod adoption;
 mod copies;

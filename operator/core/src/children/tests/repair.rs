@@ -1,4 +1,4 @@
-//! Repairs, against a server with made-up rules. `conformance/tests/real_apiserver/children/live` has the real ones.
+//! Repairs, against a server with made-up rules. `checks/system/tests/real_apiserver/children/live` has the real ones.
 
 use super::server::{Server, denied, invalid, is_changed, refusal};
 use super::*;

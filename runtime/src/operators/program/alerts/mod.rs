@@ -2,7 +2,7 @@
 //!
 //! The two rule files in this folder are their only source. Each starts with the line `groups:`, and has `JOB` in place
 //! of the scrape job. Each rule has `labels: {…}` on one line.
-//! promtool tests them with `alerts.test.yaml` in `examples/deploy/prometheus` and `webhook/tests`.
+//! promtool tests them with `alerts.test.yaml` in `examples/deploy/prometheus` and `operator/webhook/tests`.
 
 use crate::operators::manager::task::BoxError;
 use serde_json::{Value, json};

@@ -8,7 +8,7 @@ use std::time::SystemTime;
 
 on_both_servers!(a_folder_is_applied_with_its_crds_first, large_files_are_applied, objects_are_read_and_written);
 
-const CRD: &str = include_str!("../../../../examples/src/bugs/crd.yaml");
+const CRD: &str = include_str!("../../../../../examples/src/bugs/crd.yaml");
 
 fn names(cluster: &Cluster, resource: &str) -> Vec<String> {
     let name = |it: &Value| ["namespace", "name"].map(|field| it["metadata"][field].as_str().unwrap()).join("/");

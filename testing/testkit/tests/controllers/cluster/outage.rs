@@ -9,7 +9,7 @@ use std::net::TcpStream;
 
 on_both_servers!(operator_converges_after_a_restart, stopped_server_refuses_connections_until_it_is_started);
 
-const CRD: &str = include_str!("../../../../examples/src/bugs/crd.yaml");
+const CRD: &str = include_str!("../../../../../examples/src/bugs/crd.yaml");
 
 /// Starts an operator that copies the labels of each Secret in `web` to the data of a ConfigMap that outlives it.
 fn run_operator(cluster: &Cluster) -> RunningOperator<Factory> {

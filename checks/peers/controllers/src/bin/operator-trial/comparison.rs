@@ -1,4 +1,4 @@
-//! The trial of `peers/run operator`: convergence, rest, a restart and single edits.
+//! The trial of `checks/peers/run operator`: convergence, rest, a restart and single edits.
 
 use crate::apps::Apps;
 use crate::metrics::{self, since, totals, wait_until_idle};

@@ -1,4 +1,4 @@
-//! The trial of `peers/run fleet`: creation, a restart, a plan and a rollout of the example operator.
+//! The trial of `checks/peers/run fleet`: creation, a restart, a plan and a rollout of the example operator.
 
 use crate::POLL_INTERVAL;
 use crate::apps::Apps;

@@ -1,6 +1,6 @@
 //! `operator-trial WORKLOAD TRIAL PROGRAM [ARG...]`: measures one operator on an empty server.
 //!
-//! `all`, `convergence` and `first` are the trials of `peers/run operator`. `fleet` and `overload` are those of the
+//! `all`, `convergence` and `first` are the trials of `checks/peers/run operator`. `fleet` and `overload` are those of the
 //! commands with their names. The result is printed as JSON.
 
 mod apps;

@@ -1,4 +1,4 @@
-//! The trial of `peers/run overload`: an operator finds new Apps on a cluster whose admission is slow.
+//! The trial of `checks/peers/run overload`: an operator finds new Apps on a cluster whose admission is slow.
 
 mod account;
 mod bystander;

@@ -60,7 +60,7 @@ pub(crate) async fn create_unread_secrets(client: &Client, count: usize) -> Resu
 }
 
 async fn install_crd(client: &Client) -> Result {
-    let yaml = std::fs::read(peers().join("../examples/deploy/crd.yaml"))?;
+    let yaml = std::fs::read(peers().join("../../examples/deploy/crd.yaml"))?;
     let create = Operation::raw(Verb::Create, "/apis/apiextensions.k8s.io/v1/customresourcedefinitions")?;
     client.execute(create.with_body("application/yaml", yaml)).await?;
     let start = Instant::now();

@@ -1,4 +1,4 @@
-//! Our side of `peers/run cache`. `informer_peers::cache` describes its jobs.
+//! Our side of `checks/peers/run cache`. `informer_peers::cache` describes its jobs.
 
 mod queue;
 mod readers;

@@ -11,7 +11,7 @@ mod rivals;
 mod sharing;
 
 use super::*;
-use crate::one_way::{condition, log};
+use crate::reconciles::{condition, log};
 use informer_testkit::PodState;
 use std::path::PathBuf;
 
@@ -21,7 +21,7 @@ static CLUSTER: LazyLock<Cluster> = LazyLock::new(|| {
     // The check of owner references learns of a later CRD only after up to 30 s.
     let printed = |name| informer_runtime::__private::crds(&Sites::new(name).operator()).unwrap();
     let mut definitions = Vec::from(["readme", "lacking", "sharded", "refusals", "rivals", "partial"].map(printed));
-    definitions.push(include_str!("../../../../../examples/deploy/crd.yaml").into());
+    definitions.push(include_str!("../../../../../../examples/deploy/crd.yaml").into());
     cluster.apply(&definitions.join("\n---\n")).unwrap();
     cluster
 });

@@ -131,7 +131,7 @@ fn sharded_operator_is_checked_before_its_first_shard() {
     assert!(!replica.get("/metrics").contains("code=\"403\""));
 }
 
-/// It asserts what the check says, and only prints the times. `conformance/README.md` has the results.
+/// It asserts what the check says, and only prints the times. `checks/README.md` has the results.
 #[test]
 #[ignore = "needs a live cluster and kubectl"]
 fn slow_check_of_100_namespaces() {

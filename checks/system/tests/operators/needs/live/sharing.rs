@@ -1,7 +1,7 @@
 //! The example `sharer` under its printed roles.
 
 #[allow(dead_code)] // its `main`
-#[path = "../../../../../examples/operator/shapes/sharer.rs"]
+#[path = "../../../../../../examples/operator/shapes/sharer.rs"]
 mod sharer;
 
 use super::*;

@@ -1,7 +1,7 @@
 //! The warnings about a downgrade, and about a new kind of children.
 
 use super::*;
-use crate::one_way::log::{capture_warnings, count};
+use crate::reconciles::log::{capture_warnings, count};
 
 #[test]
 fn downgrade_to_a_lower_version_is_logged_once() {

@@ -1,4 +1,4 @@
-//! Runs `peers/controller-runtime/admission` as the validating webhook of all Deployments.
+//! Runs `checks/peers/controller-runtime/admission` as the validating webhook of all Deployments.
 
 use super::{HUNG_PREFIX, account, bystander, post, wait_for_effect};
 use crate::workload::DEPLOYMENTS;

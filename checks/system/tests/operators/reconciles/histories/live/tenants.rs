@@ -1,8 +1,8 @@
 //! Tenants that must not stop a good release or its rollback, and what a waiting parent has to tell them.
 
 use super::*;
-use crate::one_way::claims::commands;
-use crate::one_way::log::{capture_warnings, lines_with};
+use crate::reconciles::claims::commands;
+use crate::reconciles::log::{capture_warnings, lines_with};
 
 const HISTORIES: &[History] = &[
     ("typo", edit_breaks_its_own_pods_during_a_good_release),
@@ -28,7 +28,7 @@ fn good_release_gets_past_careless_tenants() {
 }
 
 #[test]
-#[ignore = "needs a live cluster, and INFORMER_RELEASED from conformance/released"]
+#[ignore = "needs a live cluster, and INFORMER_RELEASED from checks/system/released"]
 fn previous_release_and_this_one_take_over_from_each_other() {
     run_side_by_side(TAKEOVERS);
 }

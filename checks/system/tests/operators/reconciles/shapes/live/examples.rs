@@ -1,13 +1,13 @@
 //! Takes each example through a restart and a failover, or a rollback, and then through opting out and uninstalling.
 
 #[allow(dead_code)] // its `main`
-#[path = "../../../../../../examples/operator/shapes/registrar.rs"]
+#[path = "../../../../../../../examples/operator/shapes/registrar.rs"]
 mod registrar;
 #[allow(dead_code)] // its `main`
-#[path = "../../../../../../examples/operator/shapes/reloader.rs"]
+#[path = "../../../../../../../examples/operator/shapes/reloader.rs"]
 mod reloader;
 #[allow(dead_code)] // its `main`
-#[path = "../../../../../../examples/operator/shapes/replicator.rs"]
+#[path = "../../../../../../../examples/operator/shapes/replicator.rs"]
 mod replicator;
 
 use super::*;
@@ -51,7 +51,7 @@ impl Disruption {
             }
             Disruption::Rollback(shape) => {
                 let programs =
-                    std::env::var("INFORMER_RELEASED").expect("INFORMER_RELEASED, from conformance/released");
+                    std::env::var("INFORMER_RELEASED").expect("INFORMER_RELEASED, from checks/system/released");
                 let mut command = Command::new(Path::new(&programs).join("shapes"));
                 command.arg("--kubeconfig").arg(site.cluster.kubeconfig().unwrap());
                 command.env("SHAPE", shape).env("NAMESPACE", &site.namespace).env("RECORDS", folder);
@@ -192,7 +192,7 @@ fn replicator_harms_nothing_through_a_restart_and_a_failover() {
 }
 
 #[test]
-#[ignore = "needs a live cluster and conformance/released"]
+#[ignore = "needs a live cluster and checks/system/released"]
 fn replicator_harms_nothing_through_the_previous_release() {
     replicate(&Site::live("replicator-rollback"), Disruption::Rollback("replicator"));
 }
@@ -281,7 +281,7 @@ fn reloader_harms_nothing_through_a_restart_and_a_failover() {
 }
 
 #[test]
-#[ignore = "needs a live cluster and conformance/released"]
+#[ignore = "needs a live cluster and checks/system/released"]
 fn reloader_harms_nothing_through_the_previous_release() {
     reload(&Site::live("reloader-rollback"), Disruption::Rollback("reloader"));
 }
@@ -293,7 +293,7 @@ fn registrar_harms_nothing_through_a_restart_and_a_failover() {
 }
 
 #[test]
-#[ignore = "needs a live cluster and conformance/released"]
+#[ignore = "needs a live cluster and checks/system/released"]
 fn registrar_harms_nothing_through_the_previous_release() {
     register(&Site::live("registrar-rollback"), Disruption::Rollback("registrar"));
 }

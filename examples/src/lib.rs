@@ -60,3 +60,43 @@ mod workqueue_tests;
 /// ```
 #[cfg(doctest)]
 struct TracingByDefault;
+
+/// For the manual's doc tests: runs a controller on the simulator until it is idle. A custom parent gets its CRD.
+#[doc(hidden)]
+#[macro_export]
+macro_rules! start {
+    ($declare:ident) => {{
+        use informer_tokio::prelude::*;
+
+        async fn start<T: Object + serde::Serialize>(declare: fn(Controller<T>) -> Reconciler<T>) {
+            let resource = match T::DYNAMIC {
+                true => Resource::namespaced("example.com", "v1", "sites", "Site"),
+                false => T::resource(),
+            };
+            let mut operator = Operator::new("manual", "1");
+            if resource.group == "example.com" {
+                let schema = serde_json::json!({"type": "object", "x-kubernetes-preserve-unknown-fields": true});
+                operator = operator.crd(serde_json::json!({
+                    "apiVersion": "apiextensions.k8s.io/v1",
+                    "kind": "CustomResourceDefinition",
+                    "metadata": {"name": resource.to_string()},
+                    "spec": {
+                        "group": resource.group,
+                        "scope": "Namespaced",
+                        "names": {"plural": resource.plural, "kind": resource.kind},
+                        "versions": [{
+                            "name": resource.version, "served": true, "storage": true,
+                            "subresources": {"status": {}}, "schema": {"openAPIV3Schema": schema},
+                        }],
+                    },
+                }));
+            }
+            let operator = operator.controller_with(move || InformerSpec::of(resource.clone()), declare);
+            let cluster = informer_testkit::Cluster::simulated().unwrap();
+            let running = cluster.run(&operator).unwrap();
+            cluster.idle(running.factory()).await.unwrap();
+            running.stop_async().await.unwrap();
+        }
+        tokio::runtime::Runtime::new().unwrap().block_on(start($declare));
+    }};
+}

@@ -3,7 +3,7 @@
 //! `include_str!` would leave the pages' links and images broken. The adapters expand the macro only under rustdoc, so editing a page
 //! rebuilds no code, and the pages add no doc tests.
 
-use proc_macro::TokenStream;
+use proc_macro::{Literal, TokenStream, TokenTree};
 use std::fmt::Write;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
@@ -16,6 +16,26 @@ pub fn manual(_: TokenStream) -> TokenStream {
         format!("#[doc = {:?}] pub mod manual {{}}", format!("The manual could not be read: {error}"))
     });
     code.parse().expect("page names are identifiers")
+}
+
+/// Takes the file name of a page, and expands to its text for doc tests. Each example that has a function `declare` and no
+/// `main` gets one, which passes that function to `informer_examples::start!`.
+#[doc(hidden)]
+#[proc_macro]
+pub fn page_with_starts(file: TokenStream) -> TokenStream {
+    let path = root().join("docs").join(file.to_string().trim_matches('"'));
+    let page = fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
+    TokenTree::from(Literal::string(&with_starts(&page))).into()
+}
+
+fn with_starts(page: &str) -> String {
+    let start = |block: &str| match block.split_once('\n') {
+        Some(("rust" | "rust,no_run", code)) if code.contains("\nfn declare(") && !code.contains("fn main(") => {
+            format!("rust\n{code}fn main() {{ informer_examples::start!(declare) }}\n")
+        }
+        Some(_) | None => block.into(),
+    };
+    page.split("```").map(start).collect::<Vec<_>>().join("```")
 }
 
 /// The folder with `README.md` and `docs`: the package, or in a checkout the workspace.
@@ -121,6 +141,12 @@ mod tests {
     #[test]
     fn code_blocks_are_unchanged() {
         assert_eq!(converted("```\nf[0](x.md)\n```\n[a](b.md)"), "```\nf[0](x.md)\n```\n[a](crate::manual::b)");
+    }
+
+    #[test]
+    fn example_that_declares_a_controller_is_started() {
+        let page = with_starts(&fs::read_to_string(root().join("docs/reconciler.md")).unwrap());
+        assert_eq!(page.matches("start!(declare)").count(), 1);
     }
 
     #[test]

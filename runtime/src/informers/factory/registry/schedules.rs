@@ -7,7 +7,6 @@
 
 use crate::base::error::Error;
 use crate::base::sync::Arc;
-use crate::base::sync::atomic::Ordering;
 use crate::informers::factory::FactoryCore;
 use crate::informers::factory::refcount::{Leasable, Lease};
 use crate::informers::informer::driver::{Drive, IoAction, IoEvent};

@@ -72,7 +72,7 @@ pub use json::frames::{Control, FrameDecoder, Progress};
 pub use json::list::{ListDecoder, ListEnd};
 pub use limits::Limits;
 pub(crate) use protobuf::envelope::response_status;
-pub use quantity::parse_quantity;
+pub use quantity::{Quantity, QuantityError, parse_quantity};
 pub use request::{Request, RequestId, Verb};
 pub use status::Status;
 pub(crate) use status::standard_reason;

@@ -39,6 +39,7 @@ mod outage;
 mod plan;
 mod programs;
 mod protobuf;
+mod quantity;
 mod recovery;
 mod refused;
 mod related_namespaces;

@@ -22,6 +22,7 @@ mod inspect;
 mod namespaces;
 pub(crate) mod observe;
 mod patch;
+mod placement;
 mod prepare;
 mod read;
 mod rejection;

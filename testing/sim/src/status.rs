@@ -154,6 +154,11 @@ impl Status {
         self.with(Details { causes, ..Details::default() })
     }
 
+    pub(crate) fn with_retry_after(mut self, seconds: u32) -> Self {
+        self.details.get_or_insert_default().retry_after_seconds = Some(seconds);
+        self
+    }
+
     /// A request that a real server supports. The code is 400 so that clients neither retry nor take it for "not found".
     pub(crate) fn not_simulated(what: impl fmt::Display) -> Self {
         Status::bad_request(format!("{what} is not simulated by informer-sim; use a real API server"))

@@ -140,7 +140,12 @@ impl Table {
 
     pub(crate) fn subresources(&self) -> impl Iterator<Item = &'static str> {
         let pods = self.shape.builtin_name() == "core.Pod";
-        let all = [("status", self.status_subresource), ("scale", self.shape.scale.is_some()), ("eviction", pods)];
+        let all = [
+            ("status", self.status_subresource),
+            ("scale", self.shape.scale.is_some()),
+            ("binding", pods),
+            ("eviction", pods),
+        ];
         all.into_iter().filter_map(|(name, served)| served.then_some(name))
     }
 

@@ -286,15 +286,13 @@ impl Cluster {
         F::connect(self.config()).map_err(|error| Error::setup("cannot create a client", error))
     }
 
-    /// Gives access to the simulator, for example to hold watches or to store an invalid object. Requests wait meanwhile,
+    /// Gives access to the simulator, for example to store an invalid object. Requests wait meanwhile,
     /// so `work` must not use this `Cluster` or a client.
     ///
     /// | `cluster.server(\|server\| server.…)` | Effect |
     /// |---|---|
-    /// | `hold_watches(&resource)` | caches of that resource stop advancing |
     /// | `serve_stale(&resource, version)` | informers that start now see an earlier `server.version()`; `get` and `list` stay current |
-    /// | `release_watches()` | held watches receive every change that they missed |
-    /// | `release_watches_coalesced()` | they receive only the net change of each object, as after a relist |
+    /// | `release_watches_coalesced()` | [held](Self::hold_watches) watches receive only the net change of each object, as after a relist |
     /// | `put(&resource, json)` | stores an object without checking its schema, size or namespace |
     ///
     /// # Panics
@@ -306,6 +304,35 @@ impl Cluster {
             panic!("Cluster::server needs the simulator, but this is a real server; use Cluster::simulated()");
         };
         served.read().unwrap_or_else(PoisonError::into_inner).with(|server, _| work(server))
+    }
+
+    /// Keeps the later changes of a resource from its watches, so that caches lag, until [`release_watches`](Self::release_watches).
+    ///
+    /// Lists and other requests stay current. On a real server it holds a streaming list too, and a cache that is held
+    /// never becomes idle.
+    ///
+    /// # Errors
+    ///
+    /// If the cluster does not serve the resource.
+    pub fn hold_watches(&self, resource: &str) -> Result<(), Error> {
+        let resource = self.objects(|server| lookup(server, resource))?;
+        match &self.backend {
+            Backend::Simulated(_) => {
+                self.server(|server| server.hold_watches(&resource)).map_err(|error| Error::setup(&resource, error))
+            }
+            Backend::Real(real) => {
+                real.hold_watches(&resource);
+                Ok(())
+            }
+        }
+    }
+
+    /// Delivers every change that [`hold_watches`](Self::hold_watches) has kept back.
+    pub fn release_watches(&self) {
+        match &self.backend {
+            Backend::Simulated(_) => self.server(Server::release_watches),
+            Backend::Real(real) => real.release_watches(),
+        }
     }
 
     /// Adds a fault rule for the requests of clients.

@@ -164,6 +164,14 @@ impl Real {
         self.proxy.rules()
     }
 
+    pub(crate) fn hold_watches(&self, resource: &Resource) {
+        self.proxy.hold_watches(resource);
+    }
+
+    pub(crate) fn release_watches(&self) {
+        self.proxy.release_watches();
+    }
+
     /// The objects of every resource that was written, except Events and Leases.
     pub(crate) fn written_objects(&self) -> Result<Vec<(Resource, Value)>, Error> {
         let mut objects = Vec::new();

@@ -135,6 +135,7 @@ fn prelude() -> BTreeMap<&'static str, String> {
     BTreeMap::from([
         ("cm", "/api/v1/namespaces/compare/configmaps".to_string()),
         ("pods", "/api/v1/namespaces/compare/pods".to_string()),
+        ("budgets", "/apis/policy/v1/namespaces/compare/poddisruptionbudgets".to_string()),
         ("w", "/apis/compare.example.com/v1/namespaces/compare/widgets".to_string()),
         ("deployments", "/apis/apps/v1/namespaces/compare/deployments".to_string()),
         ("g", "/apis/operator.example.com/v1/namespaces/compare/gizmos".to_string()),

@@ -94,15 +94,18 @@ fn resource_list(api_version: &str, tables: &[&Table]) -> Value {
         resources.push(main);
         for name in table.subresources() {
             let (verbs, other_type) = match name {
+                "binding" => ("create", Some(("", "Binding"))),
                 "eviction" => ("create", Some(("policy", "Eviction"))),
                 "scale" => ("get patch update", Some(("autoscaling", "Scale"))),
                 _ => ("get patch update", None),
             };
             let mut entry = entry(&format!("{}/{name}", resource.plural), "", verbs);
             if let Some((group, kind)) = other_type {
-                entry["group"] = group.into();
-                entry["version"] = "v1".into();
                 entry["kind"] = kind.into();
+                if !group.is_empty() {
+                    entry["group"] = group.into();
+                    entry["version"] = "v1".into();
+                }
             }
             resources.push(entry);
         }

@@ -94,6 +94,7 @@ impl Server {
             ("DELETE", false, "") => self.delete_one(&target, request),
             ("GET", false, "scale") => self.get_scale(&target),
             ("PUT" | "PATCH", false, "scale") => self.write_scale(&target, request, options),
+            ("POST", false, "binding") => self.bind(&target, &request.body),
             ("POST", false, "eviction") => self.evict(&target, &request.body),
             _ => Err(Status::method_not_allowed()),
         }
@@ -193,7 +194,7 @@ impl Server {
 fn is_real_subresource(plural: &str, subresource: &str) -> bool {
     matches!(
         (plural, subresource),
-        ("pods", "attach" | "binding" | "ephemeralcontainers" | "exec" | "log" | "portforward" | "resize")
+        ("pods", "attach" | "ephemeralcontainers" | "exec" | "log" | "portforward" | "resize")
             | ("pods" | "nodes" | "services", "proxy")
             | ("certificatesigningrequests", "approval")
             | ("namespaces", "finalize")

@@ -1,4 +1,4 @@
-//! The `scale` and `eviction` subresources.
+//! The `scale` subresource.
 
 use super::patch::{APPLY, patched};
 use super::prepare::{WriteOptions, parse};
@@ -89,18 +89,6 @@ impl Server {
             *text = self.scale_of(target, text)?;
         }
         Ok(response)
-    }
-
-    /// Deletes a Pod. Disruption budgets are not consulted.
-    pub(super) fn evict(&mut self, target: &Target, body: &[u8]) -> Result<Reply, Status> {
-        let eviction = parse(body)?;
-        if eviction["metadata"]["name"] != target.name {
-            return Err(Status::bad_request("name in URL does not match name in Eviction object"));
-        }
-        let options = eviction.get("deleteOptions").filter(|options| !options.is_null());
-        self.delete_one(target, &HttpRequest::default().body(options.map(Value::to_string).unwrap_or_default()))?;
-        let text = r#"{"kind":"Status","apiVersion":"v1","metadata":{},"status":"Success","code":201}"#.into();
-        Ok(Reply::Json { status: 201, text })
     }
 }
 

@@ -8,17 +8,23 @@ use super::http::{is_last, respond};
 use super::lock;
 use super::servers::stable_listener;
 use informer_core::__private::wire::query_pairs;
+use informer_core::Resource;
 use informer_sim::__private::{Effect, RequestReader, Rules, Subject, bind_again, injected_status};
 use informer_sim::HttpRequest;
+use std::collections::BTreeSet;
 use std::io;
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::thread::{self, JoinHandle};
+use std::time::Duration;
 
 /// Well above the server's own limit, so that the client gets the server's error.
 const MAX_REQUEST_BODY: usize = 64 << 20;
+
+/// How often a held watch checks whether it was released.
+const HOLD_POLL: Duration = Duration::from_millis(5);
 
 pub(super) struct Proxy {
     pub(super) address: SocketAddr,
@@ -30,6 +36,8 @@ pub(super) struct Proxy {
 struct Shared {
     gateway: Arc<Gateway>,
     rules: Mutex<Rules>,
+    /// The resources whose watches are held, by plural and group.
+    held: Mutex<BTreeSet<String>>,
     stopped: AtomicBool,
 }
 
@@ -49,7 +57,12 @@ struct Watch {
 impl Proxy {
     pub(super) fn start(gateway: Arc<Gateway>) -> io::Result<Proxy> {
         let listener = stable_listener()?;
-        let shared = Arc::new(Shared { gateway, rules: Mutex::default(), stopped: AtomicBool::new(false) });
+        let shared = Arc::new(Shared {
+            gateway,
+            rules: Mutex::default(),
+            held: Mutex::default(),
+            stopped: AtomicBool::new(false),
+        });
         let proxy = Proxy { address: listener.local_addr()?, shared, acceptor: Mutex::default() };
         proxy.accept(listener).map(|()| proxy)
     }
@@ -86,6 +99,14 @@ impl Proxy {
 
     pub(super) fn rules(&self) -> MutexGuard<'_, Rules> {
         lock(&self.shared.rules)
+    }
+
+    pub(super) fn hold_watches(&self, resource: &Resource) {
+        lock(&self.shared.held).insert(resource.to_string());
+    }
+
+    pub(super) fn release_watches(&self) {
+        lock(&self.shared.held).clear();
     }
 }
 
@@ -171,11 +192,30 @@ impl Shared {
             self.gateway.note_denial(&body);
             return respond(connection.client, request, status, &headers, &*body);
         }
-        if is_watch(request) {
+        if let Some(target) = target.filter(|_| is_watch(request)) {
             let socket = response.make_interruptible()?;
             lock(connection.watch).update(|watch| watch.socket = Some(socket));
+            let resource = target.resource.to_string();
+            let is_held = || lock(&self.held).contains(&resource) && !lock(connection.watch).is_client_gone;
+            return respond(connection.client, request, status, &headers, HeldBody { body: response, is_held });
         }
         respond(connection.client, request, status, &headers, response)
+    }
+}
+
+/// The body of a watch, which passes nothing on while it is held.
+struct HeldBody<R, F> {
+    body: R,
+    is_held: F,
+}
+
+impl<R: io::Read, F: Fn() -> bool> io::Read for HeldBody<R, F> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let length = self.body.read(buffer)?;
+        while (self.is_held)() {
+            thread::sleep(HOLD_POLL);
+        }
+        Ok(length)
     }
 }
 

@@ -2,6 +2,8 @@
 
 use super::{Row, row};
 
+const EVICTION: &str = r#"{"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": "op"}}"#;
+
 pub(super) fn rows() -> Vec<Row> {
     [schemas(), apply(), patches(), deployments(), kinds(), dry_runs()].into_iter().flatten().collect()
 }
@@ -209,9 +211,34 @@ fn kinds() -> Vec<Row> {
         row("eviction, pod", "POST {pods}")
             .body(r#"{"metadata": {"name": "op"}, "spec": {"containers": [{"name": "c", "image": "i"}]}}"#)
             .only_names(),
-        row("eviction", "POST {pods}/op/eviction")
-            .body(r#"{"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": "op"}}"#),
+        row("eviction", "POST {pods}/op/eviction").body(EVICTION),
         row("eviction, result", "GET {pods}/op"),
+        row("binding, pod", "POST {pods}")
+            .body(r#"{"metadata": {"name": "op", "labels": {"op": "1"}}, "spec": {"containers": [{"name": "c", "image": "i"}]}}"#)
+            .only_names(),
+        row("binding, other name", "POST {pods}/op/binding").body(r#"{"metadata": {"name": "x"}, "target": {"name": "n"}}"#),
+        row("binding, no target", "POST {pods}/op/binding").body(r#"{"metadata": {"name": "op"}, "target": {}}"#),
+        row("binding, no pod", "POST {pods}/x/binding").body(r#"{"metadata": {"name": "x"}, "target": {"name": "n"}}"#),
+        row("binding, old version", "POST {pods}/op/binding")
+            .body(r#"{"metadata": {"name": "op", "resourceVersion": "1"}, "target": {"name": "n"}}"#),
+        row("binding", "POST {pods}/op/binding").body(r#"{"metadata": {"name": "op"}, "target": {"name": "n"}}"#),
+        row("binding, again", "POST {pods}/op/binding").body(r#"{"metadata": {"name": "op"}, "target": {"name": "m"}}"#),
+        row("binding, result", "GET {pods}?fieldSelector=spec.nodeName%3Dn").only_names(),
+        row("budget, running pod", "PATCH {pods}/op/status")
+            .body(r#"{"status": {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}}"#)
+            .only_names(),
+        row("budget, create", "POST {budgets}")
+            .body(r#"{"metadata": {"name": "op"}, "spec": {"minAvailable": 1, "selector": {"matchLabels": {"op": "1"}}}}"#)
+            .only_names(),
+        row("budget, outdated", "POST {pods}/op/eviction").body(EVICTION),
+        row("budget, used up", "PATCH {budgets}/op/status")
+            .body(r#"{"status": {"observedGeneration": 1, "currentHealthy": 1, "desiredHealthy": 1, "expectedPods": 1}}"#)
+            .only_names(),
+        row("budget, refusal", "POST {pods}/op/eviction").body(EVICTION),
+        row("budget, one allowed", "PATCH {budgets}/op/status").body(r#"{"status": {"disruptionsAllowed": 1}}"#).only_names(),
+        row("budget, eviction", "POST {pods}/op/eviction").body(EVICTION),
+        row("budget, delete", "DELETE {budgets}/op").only_names(),
+        row("budget, delete the pod", "DELETE {pods}/op?gracePeriodSeconds=0").only_names(),
     ]
 }
 

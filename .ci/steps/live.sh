@@ -1,11 +1,11 @@
 # Long tests on a live cluster or a real node, and those of the webhooks.
 
 long live required "live cluster, other tests" live_tests live:: --skip ::slow_ --skip previous_release
-router_tests() {
+example_tests() {
     local assets
-    assets=$(checks/peers/apiserver/build --where) && KUBEBUILDER_ASSETS=${assets#bin } cargo test --example router -- --ignored
+    assets=$(checks/peers/apiserver/build --where) && KUBEBUILDER_ASSETS=${assets#bin } cargo test --example router --example scheduler -- --ignored
 }
-long live required "real kube-apiserver, example router" router_tests
+long live required "real kube-apiserver, examples router and scheduler" example_tests
 gateway_api_tests() {
     local assets module=sigs.k8s.io/gateway-api@v1.4.0
     assets=$(checks/peers/apiserver/build --where) && go mod download $module || return

@@ -152,8 +152,8 @@ pub mod conditions {
 /// Decoding of objects.
 pub mod decode {
     pub use crate::decode::codec::{
-        JsonOf, decode_as_parents, filter_mut, index_undecodable, json_of, keep_secret_values, secret_values,
-        value_bytes,
+        IsTerminating, JsonOf, decode_as_parents, filter_mut, index_undecodable, is_terminating_of, json_of,
+        keep_secret_values, secret_values, value_bytes,
     };
     pub use crate::decode::filter::{Encoded, Filter};
     pub use crate::decode::job::fresh_objects;

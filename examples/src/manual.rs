@@ -1,9 +1,9 @@
-//! Compiles the Rust code in the README and under `docs/` as doc tests.
+//! Compiles the Rust code in the README and under `docs/` as doc tests, and starts each controller that it declares.
 //! `.ci/package` builds getting-started.md, and `.ci/tutorial` the other pages that use kube's derive.
 
 macro_rules! page {
-    ($module:ident, $file:literal) => {
-        #[doc = include_str!(concat!("../../docs/", $file))]
+    ($module:ident, $file:tt) => {
+        #[doc = informer_manual::page_with_starts!($file)]
         mod $module {}
     };
 }
@@ -20,6 +20,8 @@ page!(bare_core, "core.md");
 page!(stored_formats, "stored-formats.md");
 page!(client, "client.md");
 page!(discovery, "discovery.md");
+page!(every_kind, "every-kind.md");
+page!(scheduling, "scheduling.md");
 page!(command, "command.md");
 page!(custom_sources, "custom-sources.md");
 page!(runtimes, "runtimes.md");

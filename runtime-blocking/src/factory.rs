@@ -99,6 +99,12 @@ impl Inner {
             mark_started(&self.core);
             return;
         }
+        self.begin_driver();
+        self.core.take_unstarted().into_iter().for_each(|drive| self.send_to_driver(Message::Start(drive)));
+    }
+
+    /// Spawns the driver thread, unless it runs.
+    pub(crate) fn begin_driver(self: &Arc<Self>) {
         let name = DRIVER_THREAD;
         let thread = self.inbox.begin(|| {
             let inner = Arc::clone(self);
@@ -114,7 +120,6 @@ impl Inner {
                 inner.send_to_driver(Message::Start(drive));
             }
         });
-        self.core.take_unstarted().into_iter().for_each(|drive| self.send_to_driver(Message::Start(drive)));
     }
 
     fn synced(&self, timeout: Duration) -> Result<(), Error> {

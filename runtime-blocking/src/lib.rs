@@ -108,6 +108,7 @@ mod controller;
 mod driver;
 mod factory;
 mod informer;
+pub mod kinds;
 #[cfg(feature = "operator")]
 mod manager;
 #[cfg(feature = "operator")]

@@ -136,6 +136,7 @@ mod controller;
 mod factory;
 mod informer;
 mod items;
+pub mod kinds;
 #[cfg(feature = "operator")]
 mod manager;
 #[cfg(feature = "operator")]

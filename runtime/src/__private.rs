@@ -16,10 +16,11 @@ pub use crate::client::transport::socket_option::unless_reset;
 pub use crate::client::transport::tcp_options::configure_tcp_with_pings;
 pub use crate::client::transport::tls::provider::default_crypto_provider;
 pub use crate::informers::factory::save::{AfterSave, SaveWait};
-pub use crate::informers::factory::waits::{CatchUpWait, SyncWait, Wait, block_on_wait};
+pub use crate::informers::factory::waits::{CatchUpWait, SettleWait, SyncWait, Wait, block_on_wait};
 pub use crate::informers::handler::with_filter;
 pub use crate::informers::informer::condition::ConditionWait;
 pub use crate::informers::informer::wakeups::WakerGuard;
+pub use crate::informers::kinds::{FollowedCore, Follower, FollowerStep};
 pub use crate::informers::workqueue::enqueue::{enqueuing_handler, mapping_handler};
 pub use crate::informers::workqueue::testing::AnyQueue;
 #[cfg(feature = "operator")]
@@ -66,7 +67,7 @@ pub fn set_run_driver(factory: &FactoryCore, run: impl Fn(Box<dyn Drive>) + Send
 
 /// Records a `start` that may have no informer to take.
 pub fn mark_started(factory: &FactoryCore) {
-    factory.has_started.store(true, crate::base::sync::atomic::Ordering::Release);
+    factory.mark_started();
 }
 
 /// The number of open streams of a connection.

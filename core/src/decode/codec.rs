@@ -4,7 +4,7 @@ use super::filter::Filter;
 use super::managed_fields::{strip_json, strip_protobuf};
 use super::parent::{Misfits, Probe, approximate_json, decode_with, is_unrelated};
 use crate::object::projection::Projection;
-use crate::object::{DecodeError, Obj, Object, Resource, Schema, repair_utf8};
+use crate::object::{DecodeError, Meta, Obj, Object, Resource, Schema, repair_utf8};
 use crate::redact::secrets::values_to_keep;
 use crate::wire::Accept;
 use alloc::borrow::Cow;
@@ -19,6 +19,9 @@ type Build<T> = dyn Fn(&[u8], Option<Schema>, &Resource) -> Result<T, DecodeErro
 
 /// Returns the JSON of a cached value, if it has a certain type, and that type keeps its JSON.
 pub type JsonOf = fn(&dyn Any) -> Option<String>;
+
+/// True if a cached value has a certain type, and shows that its object is being deleted.
+pub type IsTerminating = fn(&dyn Any) -> bool;
 
 /// Turns the objects of one resource into cached values, by decoding and an optional transform.
 ///
@@ -57,6 +60,7 @@ struct Options {
     approximation_probe: Option<Probe>,
     /// For the decoded type, which a transform usually returns too.
     json_of: JsonOf,
+    is_terminating: IsTerminating,
 }
 
 impl Options {
@@ -109,6 +113,7 @@ impl<T: Object> Codec<T> {
             keeps_secret_values: false,
             approximation_probe: None,
             json_of: |value| value.downcast_ref::<T>()?.kept_json(),
+            is_terminating: |value| value.downcast_ref::<T>().is_some_and(|it| it.metadata().shows_termination()),
         };
         Codec { resource, build: Arc::new(build), same: T::is_same, filter: None, options }
     }
@@ -240,6 +245,11 @@ pub fn index_undecodable<T>(codec: &mut Codec<T>, probe: Probe) {
 /// The function that returns the JSON of the values that `codec` builds.
 pub fn json_of<T>(codec: &Codec<T>) -> JsonOf {
     codec.options.json_of
+}
+
+/// The function that finds the deletion timestamp in the values that `codec` builds.
+pub fn is_terminating_of<T>(codec: &Codec<T>) -> IsTerminating {
+    codec.options.is_terminating
 }
 
 /// If `codec` decodes Secrets, makes each object keep its [`secret_values`]. A user's type has no way to show them.

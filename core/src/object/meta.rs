@@ -21,6 +21,11 @@ pub trait Meta {
     fn generation(&self) -> Option<i64>;
     /// True once deletion has been requested (`deletionTimestamp` is set).
     fn is_terminating(&self) -> bool;
+    /// Like [`is_terminating`](Self::is_terminating), but false for a projection without metadata, where that does not compile.
+    #[doc(hidden)]
+    fn shows_termination(&self) -> bool {
+        self.is_terminating()
+    }
     /// The value of one label.
     fn label(&self, name: &str) -> Option<&str>;
     /// All labels, in the order of their names.

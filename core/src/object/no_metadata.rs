@@ -30,6 +30,10 @@ impl<T: Object> Meta for NoMetadata<T> {
         Self::reject()
     }
 
+    fn shows_termination(&self) -> bool {
+        false
+    }
+
     fn label(&self, _: &str) -> Option<&str> {
         Self::reject()
     }

@@ -92,7 +92,7 @@ pub mod objects {
         OwnerError, OwnerRef, OwnerReference, OwnersMut, ParseResourceError, StatusCondition, StringMap, Uid, UidRef,
         UpdateBody, Version, VersionRef, controller_reference, set_controller_reference, set_owner_reference,
     };
-    pub use informer_core::wire::parse_quantity;
+    pub use informer_core::wire::{Quantity, QuantityError, parse_quantity};
     #[cfg(feature = "operator")]
     pub use informer_operator::IntoChild;
 }
@@ -108,7 +108,7 @@ pub mod queues {
 pub mod requests {
     pub use crate::client::api::{
         ApiError, ApiResource, DEFAULT_TIMEOUT, Deletion, Discovery, DiscoveryFailure, FieldValidation, ObjectList,
-        Operation, PatchType, Preconditions, PropagationPolicy, ResolveError, Scale,
+        Operation, PatchType, Preconditions, PropagationPolicy, ResolveError, Scale, StatusCause,
     };
     pub use informer_core::wire::Status;
 }

@@ -5,6 +5,7 @@ pub mod events;
 pub mod factory;
 pub mod handler;
 pub mod informer;
+pub mod kinds;
 #[cfg(feature = "metrics")]
 pub(crate) mod metrics;
 pub mod workqueue;

@@ -12,11 +12,11 @@ const RUNTIME: &str = "base client informers operators metrics adapters __privat
 const RUNTIME_PARTS: [(&str, &str); 5] = [
     ("base", "error sync clock guard observe"),
     ("client", "config transport api"),
-    ("informers", "cache handler informer events factory workqueue metrics"),
+    ("informers", "cache handler informer events factory kinds workqueue metrics"),
     ("operators", "permissions plan external reconcile controller testing metrics leader sharding manager program"),
     ("adapters", "executor wrappers exports prelude"),
 ];
-const ADAPTER: &str = "time plain_writes socket transport client shared request driver items informer factory \
+const ADAPTER: &str = "time plain_writes socket transport client shared request driver items informer factory kinds \
                        controller standalone manager operator";
 
 fn stem(path: &Path) -> String {

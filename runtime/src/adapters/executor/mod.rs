@@ -15,6 +15,7 @@ mod handler;
 mod http1;
 mod inbox;
 mod items;
+mod kinds;
 #[cfg(feature = "operator")]
 mod lease_thread;
 mod pool;

@@ -534,7 +534,8 @@ macro_rules! controller_methods {
                 ///
                 /// | Write | Why not | What happens instead |
                 /// |---|---|---|
-                /// | An eviction, a collection delete, a raw request | The response has no version. | The cache catches up at once. A collection delete that selects nothing is not awaited. |
+                /// | An eviction, or `Api::bind` | The response has no version. | The key waits until the Pod is gone or being deleted, or has its next version. Without that event, the cache catches up after 250 ms. |
+                /// | A collection delete, a raw request, a binding without a version | The response has no version. | The cache catches up at once. A collection delete that selects nothing is not awaited. |
                 /// | One that timed out or was cancelled in flight | It may still be applied. | The cache catches up after the timeout. |
                 /// | To an object that the cache's labels or names exclude | No event adds it. | The key waits until the object is not in the cache, which is usually at once. |
                 /// | To an object that another field selector may exclude | An event may never come. | Without an event, the cache catches up after 250 ms. |

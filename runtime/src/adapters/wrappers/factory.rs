@@ -384,6 +384,15 @@ macro_rules! async_factory {
                 &self.client
             }
 
+            pub(crate) fn run_follower<T: Send + Sync + 'static>(&self, follower: $crate::__private::Follower<T>) {
+                let client = self.client.clone();
+                let discover = move || {
+                    let client = client.clone();
+                    async move { client.discover().await }
+                };
+                self.inner.spawn(None, || false, Arc::clone(&self.inner).follow_kinds(follower, discover));
+            }
+
             /// Returns how many of this factory's tasks are running.
             pub fn tasks(&self) -> usize {
                 self.inner.core.wait_group().count()

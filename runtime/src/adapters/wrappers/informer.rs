@@ -67,7 +67,7 @@ macro_rules! informer_methods {
             use crate::objects::Version;
             use crate::queues::ObjectChange;
             use std::time::Duration;
-            use $crate::__private::{AfterSave, ConditionWait, SaveWait, SyncWait, enqueuing_handler, mapping_handler, with_filter};
+            use $crate::__private::{AfterSave, ConditionWait, SaveWait, SettleWait, SyncWait, enqueuing_handler, mapping_handler, with_filter};
             use $crate::informers::events::acked::ItemSource;
             use $crate::informers::informer::ForAdapters;
             use std::fmt;
@@ -260,6 +260,18 @@ macro_rules! informer_methods {
                 #[doc(alias = "WaitForCacheSync")]
                 pub $($async)? fn synced(&self, timeout: Duration) -> Result<(), Error> {
                     self.factory.wait(&mut SyncWait::for_one(&self.handle), timeout)$(.$await)?
+                }
+
+                /// Like [`synced`](Self::synced), but also ends at the server's first refusal: a 401, 403, 404 or 405.
+                ///
+                /// Use it where a person waits, or where the program can go on without this kind. The informer keeps retrying.
+                ///
+                /// # Errors
+                ///
+                /// As `synced`. After a refusal it is [`Error::NotSynced`], and [`last_failure`](InformerHandle::last_failure)
+                /// has the status code.
+                pub $($async)? fn settled(&self, timeout: Duration) -> Result<(), Error> {
+                    self.factory.wait(&mut SettleWait::new(&self.handle), timeout)$(.$await)?
                 }
 
                 /// Waits until the cache is synced to `version` or later, and returns its lister. `version` is the resource

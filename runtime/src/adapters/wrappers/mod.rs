@@ -21,6 +21,7 @@ mod exploration;
 mod factory;
 mod informer;
 mod items;
+mod kinds;
 #[cfg(feature = "operator")]
 mod manager;
 #[cfg(feature = "operator")]

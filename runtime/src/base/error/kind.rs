@@ -86,9 +86,11 @@ impl Error {
             Error::StillRunning(_) | Error::NotSaved { .. } | Error::ConditionNotMet { why: Why::Late, .. } => {
                 ErrorKind::TimedOut
             }
-            Error::NotSynced(_) | Error::Behind(_) | Error::LookupUnknown(_) | Error::ConditionNotMet { .. } => {
-                ErrorKind::NotSynced
-            }
+            Error::NotSynced(_)
+            | Error::NotFlushed { .. }
+            | Error::Behind(_)
+            | Error::LookupUnknown(_)
+            | Error::ConditionNotMet { .. } => ErrorKind::NotSynced,
             // `Error::Conflict` means conflicting options of a shared informer, not a 409.
             Error::WouldDeadlock { .. }
             | Error::Conflict(_)

@@ -7,7 +7,7 @@ mod config;
 mod feed;
 mod kind;
 
-pub use api::ApiError;
+pub use api::{ApiError, StatusCause};
 pub use behind::{Behind, Wanted, Why};
 pub use config::{ConfigError, ConfigErrorKind};
 pub use feed::Refusal;
@@ -18,9 +18,10 @@ use informer_core::informer::Conflict;
 use informer_core::lister::TokenError;
 use informer_core::object::{KeyError, ParseResourceError};
 use informer_core::reflector::Failure;
-use informer_core::selector::SelectorError;
+use informer_core::selector::{LabelError, SelectorError};
 use informer_core::store::checkpoint::SavedError;
 use informer_core::store::{IndexError, UnknownCause};
+use informer_core::wire::QuantityError;
 use informer_core::{Escaped, Key};
 use std::borrow::Cow;
 use std::fmt;
@@ -147,6 +148,14 @@ pub enum Error {
         /// The handlers that had not processed their backlog.
         handlers: Vec<String>,
     },
+    /// A handler may not have processed every change, so what it has computed may be incomplete.
+    #[non_exhaustive]
+    NotFlushed {
+        /// The handler's name.
+        handler: String,
+        /// What has happened.
+        reason: &'static str,
+    },
 }
 
 /// One informer that is not synced, and why.
@@ -167,6 +176,21 @@ pub struct Lagging {
     pub(crate) blocked_by: Vec<String>,
     /// A streaming list was sent, and not even its headers have arrived.
     pub(crate) may_be_buffered: bool,
+}
+
+impl Lagging {
+    /// For something other than an informer.
+    pub(crate) fn of(subject: String, started: bool) -> Self {
+        Lagging {
+            subject,
+            fed: false,
+            started,
+            dead: false,
+            failure: None,
+            blocked_by: Vec::new(),
+            may_be_buffered: false,
+        }
+    }
 }
 
 impl fmt::Display for Lagging {
@@ -212,6 +236,12 @@ impl Error {
     pub fn is_conflict(&self) -> bool {
         matches!(self, Error::Api(refused) if refused.is_conflict())
     }
+
+    /// True if a PodDisruptionBudget has refused an eviction. Other responses with status 429 mean that the server is busy.
+    #[doc(alias = "DisruptionBudgetCause")]
+    pub fn is_disruption_budget(&self) -> bool {
+        matches!(self, Error::Api(refused) if refused.is_disruption_budget())
+    }
 }
 
 impl fmt::Display for Error {
@@ -231,6 +261,7 @@ impl fmt::Display for Error {
             }
             Error::Behind(behind) => behind.fmt(f),
             Error::LookupUnknown(cause) => cause.fmt(f),
+            Error::NotFlushed { handler, reason } => write!(f, "handler {} is not flushed: {reason}", Escaped(handler)),
             Error::NotSaved { subject, handlers } => Escaped::write(f, |f| match handlers.as_slice() {
                 [] => write!(f, "{subject} was not saved in time: the informer is busy or not started"),
                 _ => write!(f, "{subject} was not saved in time: waiting for handler {}", handlers.join(", ")),
@@ -287,6 +318,7 @@ impl std::error::Error for Error {
             | Error::NotSynced(_)
             | Error::LookupUnknown(_)
             | Error::NotSaved { .. }
+            | Error::NotFlushed { .. }
             | Error::ConditionNotMet { .. }
             | Error::WouldDeadlock { .. }
             | Error::Stopped
@@ -341,6 +373,18 @@ impl From<ParseResourceError> for Error {
 
 impl From<SelectorError> for Error {
     fn from(error: SelectorError) -> Self {
+        Error::Unreadable(error.into())
+    }
+}
+
+impl From<LabelError> for Error {
+    fn from(error: LabelError) -> Self {
+        Error::Unreadable(error.into())
+    }
+}
+
+impl From<QuantityError> for Error {
+    fn from(error: QuantityError) -> Self {
         Error::Unreadable(error.into())
     }
 }
@@ -457,6 +501,7 @@ mod tests {
             "a/b/c".parse::<Key>().unwrap_err().into(),
             Error::Offline("pods".into()),
             Error::NotSaved { subject: "pods".into(), handlers: vec!["audit".into()] },
+            Error::NotFlushed { handler: "sums".into(), reason: "it has panicked" },
             Error::ScopedSource("pods".into()),
             Error::InvalidSpec("cannot watch nodes in several namespaces: the resource is cluster-scoped".into()),
             Error::Context("invalid child: a Secret needs a metadata.name".into()),
@@ -491,9 +536,10 @@ mod tests {
             Error::TryAgain(_) => 19,
             Error::NotSaved { .. } => 20,
             Error::LookupUnknown(_) => 21,
+            Error::NotFlushed { .. } => 22,
         };
         let seen: BTreeSet<i32> = all.iter().map(variant).collect();
-        assert_eq!(seen, (0..=21).collect());
+        assert_eq!(seen, (0..=22).collect());
         all
     }
 

@@ -111,7 +111,6 @@ pub(crate) fn attempt_failed(attempt: &FailedAttempt<'_>) {
 }
 
 /// Logs a warning that no observer receives.
-#[cfg(feature = "operator")]
 pub(crate) fn log_warning(message: std::fmt::Arguments<'_>) {
     catching_panic(|| tracing::warn!("{}", Escaped(&message)));
 }

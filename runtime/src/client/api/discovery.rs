@@ -13,7 +13,7 @@ use informer_core::{Escaped, Resource};
 use std::collections::HashSet;
 use std::fmt;
 
-/// The resources that a server had when `Client::discover` was called. Subresources are not included.
+/// The resources that a server had when `Client::discover` was called.
 #[derive(Clone, Debug)]
 #[doc(alias = "RESTMapper", alias = "DiscoveryClient")]
 pub struct Discovery {
@@ -52,6 +52,10 @@ pub struct ApiResource {
     pub short_names: Vec<String>,
     /// The verbs that the resource supports, regardless of the caller's permissions.
     pub verbs: Vec<String>,
+    /// The names of its subresources, such as `status` and `scale`.
+    pub subresources: Vec<String>,
+    /// The sets of resources that it belongs to, such as `all`.
+    pub categories: Vec<String>,
 }
 
 impl ApiResource {

@@ -280,11 +280,15 @@ impl<R> Execution<R> {
         if let Some(plan) = self.plan() {
             // The error reaches the plan and the log as text, through the reconciler.
             plan.restrict_status(&mut error.status, body);
-            error.causes = None;
+            for cause in &mut error.causes {
+                cause.message.clear();
+            }
         }
         let at_once = (response.head.retry_after.as_deref() == Some("0")).then_some(Duration::ZERO);
         let could_duplicate = may_be_applied(&error.status) && self.call.request.could_take_effect_twice();
-        let retryable = (code == 429 || code >= 500) && !could_duplicate && self.retries < MAX_RETRIES;
+        // A budget can refuse for hours, and the caller has other Pods to evict.
+        let is_temporary = (code == 429 || code >= 500) && !error.is_disruption_budget();
+        let retryable = is_temporary && !could_duplicate && self.has_retries_left();
         let left = self.deadline.saturating_duration_since(now);
         self.retry_delay = error.status.retry_after.or(at_once).filter(|delay| retryable && *delay < left);
         if self.retry_delay.is_none() {
@@ -343,10 +347,14 @@ impl<R> Execution<R> {
         Err(fault)
     }
 
+    fn has_retries_left(&self) -> bool {
+        self.settings.retries && self.retries < MAX_RETRIES
+    }
+
     /// Schedules another attempt if a read was interrupted.
     fn retries_read(&mut self, fault: &Fault, now: Instant) -> bool {
         let delay = MAX_READ_DELAY.min(FIRST_READ_DELAY * (1 << self.retries));
-        let may_retry = self.retries < MAX_RETRIES && delay < self.deadline.saturating_duration_since(now);
+        let may_retry = self.has_retries_left() && delay < self.deadline.saturating_duration_since(now);
         if may_retry && self.call.request.is_repeatable() && fault.is_interruption() {
             self.retry_delay = Some(delay);
             self.retries += 1;

@@ -35,7 +35,7 @@ pub(crate) mod tracked_write;
 mod update;
 mod verbs;
 
-pub use crate::base::error::ApiError;
+pub use crate::base::error::{ApiError, StatusCause};
 pub use call::{Call, MAX_ANSWER};
 pub use condition::set_condition;
 pub use delete_options::{DeleteOptions, Preconditions, PropagationPolicy};
@@ -53,7 +53,7 @@ pub(crate) use scope::current as current_scope;
 pub use scope::{RequestScope, with_scope};
 pub use settings::DEFAULT_TIMEOUT;
 #[cfg(feature = "operator")]
-pub(crate) use tracked_write::{WriteCallback, WriteOutcome, WriteTarget};
+pub(crate) use tracked_write::{Binding, WriteCallback, WriteOutcome, WriteTarget};
 
 #[cfg(test)]
 mod tests;

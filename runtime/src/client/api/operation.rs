@@ -43,6 +43,13 @@ impl Operation<Vec<u8>> {
         }
         Ok(Operation { request: ApiRequest::raw(verb, target.into()), decode: UNDECODED })
     }
+
+    /// Sets the `Accept` header, such as `application/json;as=Table;v=v1;g=meta.k8s.io` for kubectl's columns. The default
+    /// is JSON.
+    pub fn accept(mut self, media_types: &'static str) -> Self {
+        self.request.accept = media_types;
+        self
+    }
 }
 
 impl<R> Operation<R> {

@@ -16,7 +16,7 @@
 //! ```
 
 use super::ApiRequest;
-use crate::base::error::ApiError;
+use crate::base::error::{ApiError, StatusCause};
 use informer_core::__private::errors::{MessageOrigin, redact};
 use informer_core::reflector::check_installed;
 use informer_core::wire::Status;
@@ -24,8 +24,8 @@ use informer_core::wire::Status;
 use informer_operator::__private::children::Refusal;
 use serde_json::Value;
 
-/// Leaves room for the request and the advice in the 1,000 characters of a condition.
-const MAX_CAUSES_CHARS: usize = 400;
+/// Bounds the work for one response.
+const MAX_CAUSES: usize = 100;
 
 impl ApiError {
     /// The error for a `status` received in response to `request`. A Secret's values are removed from its message.
@@ -42,7 +42,7 @@ impl ApiError {
             request: request.describe(),
             status,
             name: request.name.clone(),
-            causes: None,
+            causes: Vec::new(),
             advice,
             #[cfg(feature = "operator")]
             refusal,
@@ -63,22 +63,17 @@ impl ApiError {
     }
 }
 
-/// Summarizes `details.causes`. The message has each rule after the rejected value, and may be truncated before that.
-fn causes(request: &ApiRequest, body: &[u8]) -> Option<String> {
-    let status: Value = serde_json::from_slice(body).ok()?;
-    let causes = status["details"]["causes"].as_array()?;
+/// Reads `details.causes`, without the rejected values.
+fn causes(request: &ApiRequest, body: &[u8]) -> Vec<StatusCause> {
+    let status: Value = serde_json::from_slice(body).unwrap_or_default();
     let contents = if is_about_secrets(request) { secret_contents(request) } else { Value::Null };
-    let mut summary = String::new();
-    for cause in causes {
-        let (Some(field), Some(message)) = (cause["field"].as_str(), cause["message"].as_str()) else { continue };
-        let separator = if summary.is_empty() { "" } else { ", " };
-        summary += &redact(&format!("{separator}{field}: {message}"), MessageOrigin::Secret(&contents));
-        if let Some((end, _)) = summary.char_indices().nth(MAX_CAUSES_CHARS) {
-            summary.replace_range(end.., "…");
-            break;
-        }
-    }
-    Some(summary).filter(|summary| !summary.is_empty())
+    let causes = status["details"]["causes"].as_array().into_iter().flatten().take(MAX_CAUSES);
+    let read = |cause: &Value| {
+        let text = |name| cause[name].as_str().unwrap_or_default();
+        let redacted = |name| redact(text(name), MessageOrigin::Secret(&contents));
+        StatusCause { reason: text("reason").into(), field: redacted("field"), message: redacted("message") }
+    };
+    causes.map(read).collect()
 }
 
 /// Goes by the path, because a raw request has no resource.

@@ -25,6 +25,7 @@ pub const DEFAULT_TIMEOUT: Duration = Duration::from_secs(65);
 #[doc(hidden)]
 pub struct ClientSettings {
     pub timeout: Duration,
+    pub retries: bool,
     pub field_manager: Arc<str>,
     pub rate_limit: Option<Arc<RateLimit>>,
     pub fences: Vec<WriteFence>,
@@ -52,6 +53,7 @@ impl Default for ClientSettings {
     fn default() -> Self {
         ClientSettings {
             timeout: DEFAULT_TIMEOUT,
+            retries: true,
             field_manager: "".into(),
             rate_limit: None,
             fences: Vec::new(),

@@ -4,6 +4,7 @@ use super::report::Written;
 use super::request::ApiRequest;
 use crate::client::transport::send_gate::SendGate;
 use informer_core::wire::Verb;
+use informer_core::{Key, Version};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use std::sync::Arc;
@@ -15,6 +16,31 @@ pub struct WriteTarget {
     pub(crate) group: String,
     pub(crate) plural: String,
     pub(crate) namespace: String,
+    pub(crate) binding: Option<Binding>,
+}
+
+/// The binding of one version of a Pod. Its response has no version, but the Pod's next version shows it.
+#[derive(Clone)]
+#[cfg_attr(not(feature = "operator"), expect(dead_code, reason = "controllers read the fields"))]
+pub(crate) struct Binding {
+    pub(crate) key: Key,
+    /// The version that the binding replaces.
+    pub(crate) version: Version,
+    pub(crate) node: String,
+}
+
+impl Binding {
+    fn of(request: &ApiRequest) -> Option<Self> {
+        if request.subresource != "binding" {
+            return None;
+        }
+        let body: serde_json::Value = serde_json::from_slice(&request.body).ok()?;
+        Some(Binding {
+            key: Key::new(&request.namespace, &request.name),
+            version: Some(Version::new(body["metadata"]["resourceVersion"].as_str()?)).filter(Version::is_decimal)?,
+            node: body["target"]["name"].as_str()?.into(),
+        })
+    }
 }
 
 /// The outcome of a write.
@@ -56,6 +82,7 @@ impl TrackedWrite {
             group: group.into(),
             plural: plural.into(),
             namespace: namespace.into(),
+            binding: Binding::of(request),
         };
         let is_collection_delete = request.verb == Verb::Delete && name.is_empty();
         Some(TrackedWrite {

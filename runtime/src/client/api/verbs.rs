@@ -10,6 +10,7 @@ use super::scale::Scale;
 use crate::base::error::Error;
 use informer_core::__private::update::BodyKind;
 use informer_core::object::UpdateBody;
+use informer_core::object::{UidRef, VersionRef};
 use informer_core::wire::Verb;
 use informer_core::{KeyRef, Object, Resource};
 use serde::Serialize;
@@ -130,6 +131,17 @@ impl Verbs {
         let request = ApiRequest::object(Verb::Patch, &self.resource, key, Some("scale"))?
             .with_patch(PatchType::Merge, &json!({"spec": {"replicas": replicas}}))?;
         Ok(Operation { request: self.with_options(request), decode: ApiRequest::read_scale })
+    }
+
+    pub fn bind(&self, key: KeyRef<'_>, uid: UidRef<'_>, version: VersionRef<'_>, node: &str) -> Built<()> {
+        let request = ApiRequest::object(Verb::Create, &self.resource, key, Some("binding"))?;
+        let binding = json!({
+            "apiVersion": "v1",
+            "kind": "Binding",
+            "metadata": {"name": key.name(), "uid": uid.to_string(), "resourceVersion": version.to_string()},
+            "target": {"kind": "Node", "name": node},
+        });
+        Ok(Operation { request: self.with_options(request.with_json(&binding)?), decode: ApiRequest::read_nothing })
     }
 
     pub fn evict(&self, key: KeyRef<'_>, options: &DeleteOptions) -> Built<()> {

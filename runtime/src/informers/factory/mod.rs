@@ -237,8 +237,19 @@ impl FactoryCore {
 
     /// Takes the informers requested since the last start, for the caller to drive. Empty after a stop.
     pub fn take_unstarted(&self) -> Vec<Box<dyn Drive>> {
-        self.has_started.store(true, Ordering::Release);
+        self.mark_started();
         self.registry.take_unstarted()
+    }
+
+    /// The interval of requests for what cannot be watched.
+    pub(crate) fn poll_interval(&self) -> Duration {
+        self.shared.defaults.tuning.clone().unwrap_or_default().poll_interval
+    }
+
+    pub(crate) fn mark_started(&self) {
+        if !self.has_started.swap(true, Ordering::AcqRel) {
+            self.shared.changed.notify();
+        }
     }
 
     /// The informers that have no complete list yet or whose driver died, and why.

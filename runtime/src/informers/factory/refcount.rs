@@ -62,13 +62,18 @@ impl Drop for Lease {
 #[derive(Clone)]
 pub struct Leased<I> {
     informer: I,
-    _lease: Lease,
+    lease: Lease,
 }
 
 impl<I> Leased<I> {
     /// Joins an adapter's informer and its lease.
     pub fn new(informer: I, lease: Lease) -> Self {
-        Leased { informer, _lease: lease }
+        Leased { informer, lease }
+    }
+
+    /// Another handle to the same informer.
+    pub(crate) fn map<J>(&self, convert: impl FnOnce(&I) -> J) -> Leased<J> {
+        Leased { informer: convert(&self.informer), lease: self.lease.clone() }
     }
 }
 

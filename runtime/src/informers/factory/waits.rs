@@ -77,6 +77,27 @@ impl Wait for SyncWait {
     }
 }
 
+/// Implements `Informer::settled`.
+pub struct SettleWait(Arc<Status>);
+
+impl SettleWait {
+    /// Waits until the informer has synced or was refused.
+    pub fn new<T>(informer: &InformerHandle<T>) -> Self {
+        SettleWait(Arc::clone(&informer.0.status))
+    }
+}
+
+impl Wait for SettleWait {
+    fn check_thread(&self) -> Result<(), Error> {
+        guard::refuse_inside("settled()")
+    }
+
+    fn poll(&mut self, factory: &FactoryCore, timed_out: bool) -> Result<bool, Error> {
+        let is_refused = matches!(self.0.failure_code(), Some(401 | 403 | 404 | 405));
+        SyncWait::One(Awaited(Arc::clone(&self.0))).poll(factory, timed_out || is_refused)
+    }
+}
+
 /// Implements `Factory::catch_up`.
 pub struct CatchUpWait {
     caches: Vec<Arc<dyn AnyCache>>,

@@ -1,5 +1,6 @@
 //! [`AnyChannel`]: a handler's channel without its object type.
 
+use super::barrier::PendingBarrier;
 use super::channel::{Channel, Hooks, Report};
 use super::shared::HandlerShared;
 use crate::base::guard::{self, CatchDropPanic};
@@ -23,6 +24,8 @@ pub(crate) trait AnyChannel: Any + Send + Sync {
     fn stats(&self) -> RingStats;
     /// Asks the driver to seal the channel.
     fn request_drain(&self);
+    /// Asks the driver to append a barrier.
+    fn request_barrier(&self) -> PendingBarrier;
     fn complete(&self);
     fn push_barrier(&self) -> u64;
     fn seal(&self);
@@ -101,6 +104,12 @@ impl<T: Send + Sync + 'static> AnyChannel for Channel<T> {
 
     fn request_drain(&self) {
         (self.report_to_driver)(Report::Drain);
+    }
+
+    fn request_barrier(&self) -> PendingBarrier {
+        let barrier = PendingBarrier::default();
+        (self.report_to_driver)(Report::Flush(barrier.clone()));
+        barrier
     }
 
     fn complete(&self) {

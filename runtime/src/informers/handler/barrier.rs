@@ -2,8 +2,8 @@
 
 use super::any_channel::AnyChannel;
 use super::shared::HandlerShared;
-use crate::base::sync::Arc;
 use crate::base::sync::atomic::Ordering;
+use crate::base::sync::{Arc, OnceLock};
 
 /// A mark in one handler's ring.
 #[derive(Clone)]
@@ -21,6 +21,24 @@ pub(crate) enum BarrierState {
     Pending,
     /// A stop has discarded its backlog.
     Discarded,
+}
+
+/// A barrier that the driver was asked for. It appends one between commits, so the ring then has every change that the
+/// cache has.
+#[derive(Clone, Default)]
+pub(crate) struct PendingBarrier(Arc<OnceLock<Barrier>>);
+
+impl PendingBarrier {
+    pub(crate) fn append_to(&self, channel: &dyn AnyChannel) {
+        self.0.get_or_init(|| Barrier::append_to(channel));
+        // The handler may have passed it before it was stored.
+        channel.shared().notify_state_change();
+    }
+
+    /// It stays pending if the informer stops before its driver gets the request. The handler is then closed.
+    pub(crate) fn state(&self) -> BarrierState {
+        self.0.get().map_or(BarrierState::Pending, Barrier::state)
+    }
 }
 
 impl Barrier {

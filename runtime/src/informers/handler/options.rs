@@ -45,6 +45,8 @@ pub struct HandlerOptions {
     pub(crate) on_quarantine: Option<OnQuarantine>,
     pub(crate) on_left_out: Option<OnLeftOut>,
     pub(crate) on_install_change: Option<OnInstallChange>,
+    /// Wakes a consumer that reads several handlers.
+    pub(crate) signal: Option<crate::base::sync::Arc<crate::base::sync::Signal>>,
 }
 
 /// A queue to which a handler moves the keys of its notifications. A change is finished only when its key has left it.

@@ -1,9 +1,11 @@
 //! [`Registration`]: the user's handle to a handler.
 
 use super::any_channel::AnyChannel;
+use super::barrier::{BarrierState, PendingBarrier};
 use super::shared::HandlerShared;
 use crate::base::error::Error;
 use crate::base::guard;
+use crate::base::guard::lock_order::Level;
 use crate::base::sync::atomic::Ordering;
 use crate::base::sync::{Arc, Signal, deadline};
 use informer_core::informer::HandlerId;
@@ -145,6 +147,74 @@ impl Registration {
         }
     }
 
+    /// Blocks the thread until the handler has processed every change that the cache has now; tasks use `flushed_async`.
+    ///
+    /// Call it before you act on what a handler computes, such as the sum of the requests on each Node. A handler runs
+    /// behind its cache, and [`has_synced`](Self::has_synced) covers only the initial state. The handler stays registered,
+    /// and later changes do not prolong the wait. A reconciler may call it, but the handler itself would wait in vain.
+    ///
+    /// # Errors
+    ///
+    /// - [`Error::NotFlushed`] after `timeout`, if the handler is closed, or if it has ever [panicked](Self::panics).
+    /// - [`Error::WouldDeadlock`] on an async runtime, or inside code that an informer waits for.
+    pub fn flushed(&self, timeout: Duration) -> Result<(), Error> {
+        guard::refuse_if_holding(Level::Driven, "flushed()")?;
+        self.refuse_on_async_runtime("flushed()", "flushed_async()")?;
+        let deadline = deadline(Instant::now(), timeout);
+        let mut barrier = None;
+        loop {
+            let seen = self.shared.changed.generation();
+            if self.poll_flush(&mut barrier)? {
+                return Ok(());
+            }
+            if !self.shared.changed.wait_past(seen, Some(deadline)) {
+                return Err(self.not_flushed("it has not caught up in time"));
+            }
+        }
+    }
+
+    /// Waits until the handler has processed every change that the cache has now.
+    ///
+    /// [`flushed`](Self::flushed) has the details. This has no timeout of its own, so wrap it in that of your runtime.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::NotFlushed`] if the handler is closed, or has ever panicked.
+    #[cfg(feature = "async")]
+    pub async fn flushed_async(&self) -> Result<(), Error> {
+        let mut barrier = None;
+        loop {
+            let seen = self.shared.changed.generation();
+            if self.poll_flush(&mut barrier)? {
+                return Ok(());
+            }
+            self.shared.changed.past(seen).await;
+        }
+    }
+
+    /// Returns true once the handler has passed `barrier`, which is requested after the initial state.
+    fn poll_flush(&self, barrier: &mut Option<PendingBarrier>) -> Result<bool, Error> {
+        let has_passed = self.has_synced()
+            && matches!(barrier.get_or_insert_with(|| self.request_barrier()).state(), BarrierState::Passed);
+        // Checked last, because a removed handler counts as having passed every barrier.
+        if self.was_removed() || self.is_closed() {
+            Err(self.not_flushed("it was removed, or its informer has stopped"))
+        } else if self.panics() > 0 {
+            Err(self.not_flushed("it has panicked, and so has missed a change"))
+        } else {
+            Ok(has_passed)
+        }
+    }
+
+    fn not_flushed(&self, reason: &'static str) -> Error {
+        Error::NotFlushed { handler: self.name().into(), reason }
+    }
+
+    /// The handler must have synced.
+    pub(crate) fn request_barrier(&self) -> PendingBarrier {
+        self.channel.request_barrier()
+    }
+
     /// The result of a drain, or `None` while the handler is working.
     fn poll_drain(&self) -> Option<bool> {
         let has_missed_any = || self.panics() > 0 || self.shared.has_ever_overflowed.load(Ordering::Acquire);
@@ -235,6 +305,10 @@ impl Registration {
     /// Fails inside a handler, which would wait for itself, and on an async runtime, whose tasks would be blocked.
     fn refuse_wait(&self, what: &'static str, async_form: &str) -> Result<(), Error> {
         guard::refuse_inside(what)?;
+        self.refuse_on_async_runtime(what, async_form)
+    }
+
+    fn refuse_on_async_runtime(&self, what: &'static str, async_form: &str) -> Result<(), Error> {
         match self.in_async_runtime {
             Some(in_async_runtime) if in_async_runtime() => Err(Error::WouldDeadlock {
                 what,
@@ -242,10 +316,6 @@ impl Registration {
             }),
             Some(_) | None => Ok(()),
         }
-    }
-
-    pub(crate) fn id(&self) -> HandlerId {
-        self.shared.id
     }
 
     pub(crate) fn add_listener(&self, listener: Arc<Signal>) {

@@ -31,6 +31,10 @@ pub(crate) trait CacheQueries {
     fn has_object(&self, key: &Key, uid: Option<&Uid>) -> bool;
     /// True if the cache is known to have every change to the object up to `version`.
     fn has_version(&self, key: &Key, version: &Version) -> bool;
+    /// True if the cached object is known to have a deletion timestamp.
+    fn shows_termination(&self, key: &Key) -> bool;
+    /// The version of the cached object.
+    fn version_of(&self, key: &Key) -> Option<Version>;
     /// The version of each object, followed by those of the objects that do not decode.
     fn versions(&self) -> Vec<(String, String)>;
     /// Lists and decodes every object again.
@@ -152,6 +156,14 @@ impl<T: Send + Sync + 'static> CacheQueries for Inner<T> {
 
     fn has_version(&self, key: &Key, version: &Version) -> bool {
         self.store.inspect(|store| matches!(Goal::new(version.clone()).seen(store, key), Ok(Some(_))))
+    }
+
+    fn shows_termination(&self, key: &Key) -> bool {
+        self.store.inspect(|store| store.get(key.as_str()).is_some_and(|cached| (self.is_terminating)(cached.value())))
+    }
+
+    fn version_of(&self, key: &Key) -> Option<Version> {
+        self.store.inspect(|store| Some(store.get(key.as_str())?.version().to_version()))
     }
 
     fn versions(&self) -> Vec<(String, String)> {

@@ -24,7 +24,7 @@ pub(crate) struct Status {
     pub(crate) driver: DriverId,
     /// The informer is manually populated.
     pub(crate) is_manual: bool,
-    /// The library has added it, and can do without it. Nothing waits for it, and it is no part of the factory's health.
+    /// The library has added it, for itself or for `follow_kinds`. Nothing waits for it, and it is no part of the factory's health.
     pub(crate) is_auxiliary: bool,
     /// It reads from a custom source, and not from the API server.
     pub(crate) has_custom_source: AtomicBool,
@@ -74,7 +74,7 @@ type Sizes = Box<dyn Fn() -> (usize, usize) + Send + Sync>;
 /// The state machine's [`Health`], in nanoseconds of the driver's clock. The driver writes it whenever it becomes idle.
 pub(crate) struct SharedHealth {
     pub(super) last_contact: AtomicU64,
-    pub(super) last_event: AtomicU64,
+    pub(crate) last_event: AtomicU64,
     degraded_since: AtomicU64,
     /// When a request last failed; 0 if none has.
     pub(super) last_failure: AtomicU64,
@@ -146,7 +146,7 @@ impl Status {
     }
 
     /// When the cache stopped following the server, because of a failure or a stop. A stop counts from its request.
-    pub(super) fn disconnected_since(&self) -> Option<Time> {
+    pub(crate) fn disconnected_since(&self) -> Option<Time> {
         let failed = self.health.degraded_since.load(Ordering::Relaxed);
         let failed = (failed != NEVER).then(|| Time::from_nanos(failed));
         failed.into_iter().chain(self.lifecycle.inactive_since()).min()
@@ -169,6 +169,11 @@ impl Status {
     /// True while an optional resource is known not to be installed.
     pub(crate) fn is_absent(&self) -> bool {
         self.install_changes.load(Ordering::SeqCst) % 2 == 1
+    }
+
+    /// The status code of the failure that the informer has not recovered from.
+    pub(crate) fn failure_code(&self) -> Option<u16> {
+        self.failure.lock().as_ref().filter(|failure| !failure.quarantined).map(|failure| failure.code)
     }
 
     /// Wakes the waiters after a change of the store.

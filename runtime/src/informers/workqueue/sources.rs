@@ -3,12 +3,10 @@
 //! ```text
 //! the handler has synced ─► its driver adds a barrier to its ring ─► the handler passes the barrier
 //! ```
-//!
-//! The driver does that between commits, so the ring then has every change that the cache has.
 
-use crate::base::sync::{Arc, Mutex, OnceLock, Signal, Weak};
-use crate::informers::handler::{Barrier, BarrierState, Registration};
-use crate::informers::informer::{Command, InformerState};
+use crate::base::sync::{Arc, Mutex, Signal, Weak};
+use crate::informers::handler::{BarrierState, PendingBarrier, Registration};
+use crate::informers::informer::InformerState;
 
 /// The handlers of `enqueue_to` and `enqueue_mapped` for one queue.
 #[derive(Default)]
@@ -30,7 +28,6 @@ struct Source {
 pub(super) struct SourceWait {
     pending: Vec<PendingSource>,
     pub(super) missing: MissingNamespaces,
-    progress: Arc<Signal>,
 }
 
 /// The first namespace of each sort whose keys a finished source may lack, with its resource.
@@ -43,7 +40,7 @@ pub(super) struct MissingNamespaces {
 struct PendingSource {
     source: Source,
     /// `None` until the driver was sent the request.
-    barrier: Option<Arc<OnceLock<Barrier>>>,
+    barrier: Option<PendingBarrier>,
 }
 
 /// Why a source will not add all of its keys.
@@ -66,7 +63,7 @@ impl Sources {
 
     pub(super) fn begin_wait(&self) -> SourceWait {
         let pending = self.all.lock().iter().map(|it| PendingSource { source: it.clone(), barrier: None }).collect();
-        SourceWait { pending, missing: MissingNamespaces::default(), progress: Arc::clone(&self.progress) }
+        SourceWait { pending, missing: MissingNamespaces::default() }
     }
 }
 
@@ -75,7 +72,7 @@ impl SourceWait {
     pub(super) fn poll(&mut self) -> Result<bool, SourceFailure> {
         let mut index = 0;
         while let Some(pending) = self.pending.get_mut(index) {
-            if pending.poll(&self.progress, &mut self.missing)? {
+            if pending.poll(&mut self.missing)? {
                 self.pending.swap_remove(index);
             } else {
                 index += 1;
@@ -86,7 +83,7 @@ impl SourceWait {
 }
 
 impl PendingSource {
-    fn poll(&mut self, progress: &Arc<Signal>, missing: &mut MissingNamespaces) -> Result<bool, SourceFailure> {
+    fn poll(&mut self, missing: &mut MissingNamespaces) -> Result<bool, SourceFailure> {
         let handler = &self.source.handler;
         // Read first, because a removal sets its flag before it closes the handler.
         let is_closed = handler.is_closed();
@@ -103,13 +100,13 @@ impl PendingSource {
         let barrier = self.barrier.get_or_insert_with(|| {
             // Before the barrier, which does not cover a namespace that is listed after it.
             self.source.find_missing_namespaces(missing);
-            self.source.request_barrier(progress)
+            handler.request_barrier()
         });
-        match barrier.get().map(Barrier::state) {
-            None | Some(BarrierState::Pending) => Ok(false),
-            Some(BarrierState::Discarded) => Err(SourceFailure::Stopped),
-            Some(BarrierState::Passed) if handler.panics() > 0 => Err(SourceFailure::Panicked(handler.name().into())),
-            Some(BarrierState::Passed) => Ok(true),
+        match barrier.state() {
+            BarrierState::Pending => Ok(false),
+            BarrierState::Discarded => Err(SourceFailure::Stopped),
+            BarrierState::Passed if handler.panics() > 0 => Err(SourceFailure::Panicked(handler.name().into())),
+            BarrierState::Passed => Ok(true),
         }
     }
 }
@@ -122,21 +119,5 @@ impl Source {
             let first = if status.forbidden { &mut missing.forbidden } else { &mut missing.unsynced };
             first.get_or_insert_with(|| format!("{} in namespace {name:?}", informer.resource));
         }
-    }
-
-    /// If the informer stops first, the result stays empty, and the handler is closed.
-    fn request_barrier(&self, progress: &Arc<Signal>) -> Arc<OnceLock<Barrier>> {
-        let barrier = Arc::new(OnceLock::new());
-        let Some(informer) = self.informer.upgrade() else { return barrier };
-        let reply = Arc::clone(&barrier);
-        let progress = Arc::clone(progress);
-        let id = self.handler.id();
-        informer.post(Command::WhenDelivered(Box::new(move |handlers| {
-            if let Some(handler) = handlers.iter().find(|handler| handler.id() == id) {
-                reply.get_or_init(|| Barrier::append_to(&**handler));
-            }
-            progress.notify();
-        })));
-        barrier
     }
 }

@@ -4,6 +4,8 @@
 //!
 //! - the cache has reached the version in the response;
 //! - the cache lacks an object that the write has deleted, or has taken out of the cache's selectors;
+//! - after an eviction, the cache lacks the Pod, or shows that it is being deleted;
+//! - after a binding, the cache has passed the version of the Pod that the binding has replaced;
 //! - the cache has caught up with a [`Round`] that began after the write, so it was compared with the server.
 //!
 //! The key also stops waiting if the write cannot arrive. The core's `Admission` decides when to ask a cache to catch
@@ -11,7 +13,7 @@
 
 use crate::base::error::Lagging;
 use crate::base::sync::{Arc, Weak};
-use crate::client::api::{WriteOutcome, WriteTarget, Written};
+use crate::client::api::{Binding, WriteOutcome, WriteTarget, Written};
 use crate::informers::informer::{AnyCache, ChangeListener, Ending, Round};
 use informer_core::selector::{FieldSelector, LabelSelector};
 use informer_core::{Key, Uid, Version};
@@ -85,6 +87,14 @@ enum Changed {
         /// Set if the object will leave the cache.
         removal: Option<Removal>,
     },
+    /// A Pod was evicted, and the response has no version.
+    Evicted(Key),
+    /// A Pod was bound.
+    Bound {
+        binding: Binding,
+        /// The cache selects by Node, so it lacks the Pod until the binding arrives.
+        enters: bool,
+    },
 }
 
 /// An object is deleted, or no longer matches a cache's selectors.
@@ -126,6 +136,7 @@ impl ExpectedWrite {
         let (changed, event) = match outcome {
             WriteOutcome::NotApplied => return None,
             WriteOutcome::Unknown => (some_objects(), ExpectedEvent::Uncertain),
+            WriteOutcome::Applied(None) if let Some(binding) = &target.binding => Changed::bound(&**cache, binding)?,
             WriteOutcome::Applied(None) => (some_objects(), ExpectedEvent::Unrecognisable),
             WriteOutcome::Applied(Some(written)) => Changed::written(&**cache, written)?,
         };
@@ -153,6 +164,15 @@ impl ExpectedWrite {
     fn has_arrived(&self, cache: &(dyn AnyCache + 'static)) -> bool {
         let shows_object = match &self.changed {
             Changed::Namespace(_) => false,
+            Changed::Evicted(key) => !cache.has_object(key, None) || cache.shows_termination(key),
+            // The cache's progress is read first, so the object that is read next cannot be from before that version.
+            Changed::Bound { binding: Binding { key, version, .. }, enters } => {
+                cache.has_version(key, version)
+                    && match cache.version_of(key) {
+                        Some(cached) => cached != *version,
+                        None => !enters && !cache.has_object(key, None),
+                    }
+            }
             Changed::Object { key, version, removal } => {
                 version.as_ref().is_some_and(|version| cache.has_version(key, version))
                     || removal.as_ref().is_some_and(|removal| !cache.has_object(key, removal.uid.as_ref()))
@@ -217,6 +237,9 @@ impl Changed {
         let removal = (written.is_gone || selected == Some(false)).then(|| Removal { uid: written.uid.clone() });
         let event = if removal.is_some() {
             ExpectedEvent::Recognisable
+        } else if version.is_none() && written.is_delete {
+            // A cached type may lack the deletion timestamp.
+            return Some((Changed::Evicted(key), ExpectedEvent::MaybeFiltered));
         } else if version.is_none() {
             ExpectedEvent::Unrecognisable
         } else if selected.is_none() {
@@ -227,10 +250,28 @@ impl Changed {
         Some((Changed::Object { key, version, removal }, event))
     }
 
+    /// How a binding will show in `cache`. `None` if the cache selects the Pod neither before nor after it.
+    fn bound(cache: &dyn AnyCache, binding: &Binding) -> Option<(Self, ExpectedEvent)> {
+        let selector = cache.scope().field_selector.as_ref().and_then(|text| text.parse::<FieldSelector>().ok());
+        let selects_on = |node: &str| {
+            let terms = selector.iter().flat_map(FieldSelector::requirements);
+            terms
+                .filter(|term| term.field() == "spec.nodeName")
+                .all(|term| (term.value() == node) == term.is_equality())
+        };
+        let enters = !selects_on("");
+        if enters && !selects_on(&binding.node) {
+            return None;
+        }
+        Some((Changed::Bound { binding: binding.clone(), enters }, ExpectedEvent::MaybeFiltered))
+    }
+
     fn namespace(&self) -> &str {
         match self {
             Changed::Namespace(namespace) => namespace,
-            Changed::Object { key, .. } => key.namespace(),
+            Changed::Object { key, .. }
+            | Changed::Evicted(key)
+            | Changed::Bound { binding: Binding { key, .. }, .. } => key.namespace(),
         }
     }
 }

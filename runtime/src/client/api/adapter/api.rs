@@ -329,11 +329,24 @@ macro_rules! __api_type {
                 self.client.execute(self.verbs.scale(key.borrowed(), replicas)?)$(.$await)?
             }
 
+            /// Assigns a Pod to a Node, as a scheduler does. It needs `create` on `pods/binding`.
+            ///
+            /// The request applies only to this version of the Pod. So if its response is lost, it can take effect only as
+            /// long as the Pod has that version.
+            ///
+            /// # Errors
+            ///
+            /// [`Error::is_conflict`] if the Pod has changed, has a Node or a scheduling gate, or is being deleted.
+            pub $($async)? fn bind(&self, pod: &Obj<T>, node: &str) -> Result<(), Error> {
+                let operation = self.verbs.bind(pod.key(), pod.uid(), pod.version(), node)?;
+                self.client.execute(operation)$(.$await)?
+            }
+
             /// Evicts a Pod: deletes it unless that would violate a PodDisruptionBudget.
             ///
             /// # Errors
             ///
-            /// Status 429 if a budget forbids it at present.
+            /// [`Error::is_disruption_budget`] if a budget forbids it at present. That is not retried.
             pub $($async)? fn evict(
                 &self,
                 key: &Key<impl AsRef<str>>,

@@ -81,6 +81,16 @@ macro_rules! __client_methods {
                 client
             }
 
+            /// Returns a client that obeys no `Retry-After`, and does not repeat an interrupted read. A call then returns its
+            /// first error. It still tries new credentials after a 401.
+            #[must_use]
+            #[doc(alias = "MaxRetries")]
+            pub fn without_retries(&self) -> Self {
+                let mut client = self.clone();
+                client.settings.retries = false;
+                client
+            }
+
             /// Returns a client whose writes fail as [not sent](Error::is_not_sent) while `fence`, or any earlier fence,
             /// returns false. Fences are checked for each retry, last when the connection is ready.
             #[must_use]

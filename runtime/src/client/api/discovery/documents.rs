@@ -3,6 +3,7 @@
 use super::ApiResource;
 use informer_core::Resource;
 use serde::Deserialize;
+use std::collections::HashMap;
 
 /// The response of `/api` or `/apis`.
 #[derive(Deserialize)]
@@ -68,6 +69,14 @@ pub(super) struct Entry {
     scope: String,
     short_names: Option<Vec<String>>,
     verbs: Option<Vec<String>>,
+    categories: Option<Vec<String>>,
+    /// Legacy discovery has an entry such as `pods/log` for each instead.
+    subresources: Option<Vec<Subresource>>,
+}
+
+#[derive(Deserialize)]
+struct Subresource {
+    subresource: String,
 }
 
 #[derive(Deserialize)]
@@ -76,10 +85,23 @@ struct ResponseKind {
     kind: String,
 }
 
+/// Converts the entries of one version of a group.
+pub(super) fn resources(group: &str, version: &str, entries: Vec<Entry>) -> Vec<ApiResource> {
+    let mut legacy_subresources = HashMap::<String, Vec<String>>::new();
+    for (plural, subresource) in entries.iter().filter_map(|entry| entry.name.split_once('/')) {
+        legacy_subresources.entry(plural.into()).or_default().push(subresource.into());
+    }
+    let mut resources: Vec<_> = entries.into_iter().filter_map(|entry| entry.into_resource(group, version)).collect();
+    for found in &mut resources {
+        found.subresources.extend(legacy_subresources.remove(&*found.resource.plural).unwrap_or_default());
+    }
+    resources
+}
+
 impl Entry {
     /// Converts a discovery entry. `None` for a subresource such as `pods/log`, and for an entry that only holds
     /// subresources and so has no kind.
-    pub(super) fn into_resource(self, group: &str, version: &str) -> Option<ApiResource> {
+    fn into_resource(self, group: &str, version: &str) -> Option<ApiResource> {
         let kind = self.response_kind.map_or(self.kind, |response| response.kind);
         (is_name(&self.name) && !kind.is_empty()).then(|| ApiResource {
             resource: Resource::dynamic(
@@ -92,6 +114,8 @@ impl Entry {
             singular: self.singular_name,
             short_names: self.short_names.unwrap_or_default(),
             verbs: self.verbs.unwrap_or_default(),
+            subresources: self.subresources.into_iter().flatten().map(|entry| entry.subresource).collect(),
+            categories: self.categories.unwrap_or_default(),
         })
     }
 }

@@ -5,7 +5,7 @@
 //!                     └─ legacy response ──────► one GET for each version of each group
 //! ```
 
-use super::documents::{Entry, ResourceList, Root, is_name};
+use super::documents::{Entry, ResourceList, Root, is_name, resources};
 use super::{Discovery, DiscoveryFailure};
 use crate::base::error::Error;
 use crate::client::api::{ApiRequest, Operation};
@@ -114,8 +114,7 @@ impl DiscoveryRequests {
     }
 
     fn add_resources(&mut self, group: &str, version: &str, entries: Option<Vec<Entry>>) {
-        let entries = entries.into_iter().flatten();
-        self.found.resources.extend(entries.filter_map(|entry| entry.into_resource(group, version)));
+        self.found.resources.extend(resources(group, version, entries.unwrap_or_default()));
     }
 
     fn fail(&mut self, group: &str, version: &str, message: &str) {

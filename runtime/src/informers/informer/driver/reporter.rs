@@ -47,8 +47,8 @@ impl Reporter {
         if is_reported(&state.status, notice) {
             self.log(state, notice);
             state.shared.observe(&Observed::Notice { subject: &state.status.subject, notice });
-            state.shared.changed.notify();
         }
+        state.shared.changed.notify();
     }
 
     /// Notifies the observer when backpressure starts or ends. The driver calls this only when it is idle, so a handler
@@ -129,8 +129,8 @@ impl Reporter {
 
 /// Whether a notice goes to the log and the observer.
 ///
-/// An auxiliary informer, which the library has added for itself, reports only failures other than a 403. The manager
-/// reports a missing optional permission once, and the retries would repeat that for ever.
+/// An auxiliary informer, which the library has added, reports only failures other than a 403. The manager
+/// and `follow_kinds` report a missing permission once, and the retries would repeat that for ever.
 fn is_reported(status: &Status, notice: &Notice) -> bool {
     !status.is_auxiliary || matches!(notice, Notice::Failure(failure) if failure.code != 403)
 }

@@ -1,0 +1,159 @@
+//! [`Slot`]: the informers of one kind. The one that has synced stays until its successor has.
+//!
+//! ```text
+//!        offered in another version             its turn             synced: it becomes the cache
+//! None ─────────────────────────────► Queued ────────────► Listing ───────────────────────────────► None
+//!                                       ▲                     │ 403, not installed, or an invalid spec
+//!                                       └───── Postponed ◄────┘
+//!                                         offered after the delay
+//! ```
+
+use super::{Cache, Entry, GroupKind, KindState};
+use crate::base::error::Lagging;
+use crate::base::observe::tracing::log_warning;
+use crate::base::sync::Arc;
+use crate::base::sync::atomic::Ordering;
+use crate::informers::factory::{FactoryCore, Leased};
+use crate::informers::informer::{InformerSpec, Status};
+use informer_core::Resource;
+use informer_core::time::{Duration, Time};
+
+/// How long requests must fail before a kind counts as failing. The server responds with 429 for a new CRD at first.
+const FAILING_AFTER: Duration = Duration::from_secs(10);
+
+pub(super) struct Slot<T> {
+    /// The version that was offered last.
+    wanted: Resource,
+    /// False if the last complete discovery of its group has not had it.
+    is_offered: bool,
+    cache: Option<Cache<T>>,
+    successor: Successor<T>,
+}
+
+/// The informer that is to become a slot's cache.
+enum Successor<T> {
+    None,
+    Queued(Box<InformerSpec<T>>),
+    Listing(Cache<T>),
+    /// A kind without an informer sends no request, and logs nothing.
+    Postponed {
+        until: Time,
+        state: KindState,
+    },
+}
+
+impl<T: Send + Sync + 'static> Slot<T> {
+    pub(super) fn new(spec: InformerSpec<T>) -> Self {
+        let wanted = spec.config.reflector.resource.clone();
+        Slot { wanted, is_offered: true, cache: None, successor: Successor::Queued(Box::new(spec)) }
+    }
+
+    /// Takes the spec from a later discovery. If a version of the group `has_failed` there, the preferred one is not known.
+    pub(super) fn offer(&mut self, spec: InformerSpec<T>, has_failed: bool, now: Time) {
+        self.is_offered = true;
+        let offered = &spec.config.reflector.resource;
+        let running = self.cache.as_ref().filter(|cache| !cache.is_stopped());
+        if running.is_some_and(|cache| has_failed || cache.resource() == offered) {
+            self.successor = Successor::None;
+            return;
+        }
+        let is_under_way = match &self.successor {
+            Successor::None => false,
+            Successor::Queued(_) | Successor::Listing(_) => true,
+            Successor::Postponed { until, .. } => now < *until,
+        };
+        if !is_under_way || self.wanted != *offered {
+            self.wanted = offered.clone();
+            self.successor = Successor::Queued(Box::new(spec));
+        }
+    }
+
+    /// Records that discovery lacks the kind.
+    pub(super) fn withdraw(&mut self) {
+        self.is_offered = false;
+        self.successor = Successor::None;
+    }
+
+    /// True if the kind can be dropped, which deletes nothing that the server may have.
+    pub(super) fn is_gone(&self) -> bool {
+        !self.is_offered && self.cache.as_ref().is_none_or(|cache| cache.lister().is_empty())
+    }
+
+    /// Starts the first list, if it is queued. Returns true if it has.
+    pub(super) fn start(&mut self, kind: &GroupKind, factory: &FactoryCore, retry_at: Time) -> bool {
+        let postponed = Successor::Postponed { until: retry_at, state: KindState::Failing };
+        self.successor = match std::mem::replace(&mut self.successor, Successor::None) {
+            Successor::Queued(spec) => match factory.lease(spec.followed()) {
+                Ok((informer, lease)) => {
+                    factory.registry().start_now(&informer.0.status);
+                    self.successor = Successor::Listing(Arc::new(Leased::new(informer, lease)));
+                    return true;
+                }
+                Err(_) if factory.is_stopping() => postponed,
+                Err(error) => {
+                    log_warning(format_args!("cannot follow {kind}: {error}"));
+                    postponed
+                }
+            },
+            other @ (Successor::None | Successor::Listing(_) | Successor::Postponed { .. }) => other,
+        };
+        false
+    }
+
+    /// Acts on the result of the first list, if there is one.
+    pub(super) fn advance(&mut self, now: Time, retry_at: Time) {
+        let Successor::Listing(informer) = &self.successor else { return };
+        let status = &informer.0.status;
+        // Read first. An informer that has found its kind missing syncs without a list, so its empty cache proves nothing.
+        let has_synced = status.lifecycle.has_synced();
+        let was_missing = status.install_changes.load(Ordering::SeqCst) > 0;
+        self.successor = if was_missing || status.lifecycle.has_stopped() {
+            Successor::Postponed { until: now, state: KindState::Failing }
+        } else if has_synced {
+            self.cache = Some(Arc::clone(informer));
+            Successor::None
+        } else if status.failure_code() == Some(403) {
+            Successor::Postponed { until: retry_at, state: KindState::Forbidden }
+        } else {
+            return;
+        };
+    }
+
+    /// True while its first list counts against the limit.
+    pub(super) fn is_listing(&self, now: Time) -> bool {
+        matches!(&self.successor, Successor::Listing(informer) if !is_failing(&informer.0.status, now))
+    }
+
+    /// `earlier` is the state that was published last, which a retry of the first list does not change.
+    pub(super) fn entry(&self, now: Time, earlier: Option<KindState>) -> Entry<T> {
+        let state = match (&self.cache, &self.successor) {
+            (Some(cache), _) if cache.0.status.failure_code() == Some(403) => KindState::Forbidden,
+            (Some(cache), _) if !cache.is_installed() || is_failing(&cache.0.status, now) => KindState::Failing,
+            (Some(_), _) => KindState::Synced,
+            (None, Successor::Postponed { state, .. }) => *state,
+            (None, Successor::Listing(_)) if !self.is_listing(now) => KindState::Failing,
+            (None, Successor::None | Successor::Queued(_) | Successor::Listing(_)) => {
+                earlier.unwrap_or(KindState::Listing)
+            }
+        };
+        let resource = self.cache.as_ref().map_or(&self.wanted, |cache| cache.resource());
+        Entry { resource: resource.clone(), state, cache: self.cache.clone() }
+    }
+
+    pub(super) fn lagging(&self) -> Option<Lagging> {
+        if let Successor::Listing(informer) = &self.successor { informer.0.status.lagging() } else { None }
+    }
+
+    /// A number that changes when the kind gives a sign that discovery has changed.
+    pub(super) fn signs_of_change(&self, kind: &GroupKind) -> u64 {
+        let Some(cache) = &self.cache else { return 0 };
+        let status = &cache.0.status;
+        let defines_kinds = matches!(kind.group(), "apiextensions.k8s.io" | "apiregistration.k8s.io");
+        let last_event = if defines_kinds { status.health.last_event.load(Ordering::Relaxed) } else { 0 };
+        last_event.wrapping_add(u64::from(status.is_absent() || status.failure_code() == Some(404)))
+    }
+}
+
+fn is_failing(status: &Status, now: Time) -> bool {
+    status.disconnected_since().is_some_and(|since| now.since(since) >= FAILING_AFTER)
+}

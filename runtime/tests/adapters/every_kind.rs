@@ -1,0 +1,284 @@
+//! `follow_kinds`: the user's copy of each readable kind converges to the server's, and loses only deleted objects.
+
+use super::adapter::MetadataOnly;
+use super::adapter::caching::InformerDefaults;
+use super::adapter::kinds::{FollowedKinds, GroupKind, KindEvent, KindState};
+use super::*;
+use informer_core::rng::Rng;
+use informer_sim::{Fault, Served};
+use serde_json::json;
+use std::collections::{BTreeMap, BTreeSet};
+
+const DEFINITIONS: Resource =
+    Resource::cluster("apiextensions.k8s.io", "v1", "customresourcedefinitions", "CustomResourceDefinition");
+const GROUP: &str = "kinds.example.com";
+
+/// What a consumer has built from the events.
+#[derive(Default)]
+struct Copy {
+    /// The uid and the version of each object, by kind and key.
+    objects: BTreeMap<(String, String), (String, String)>,
+    states: BTreeMap<String, KindState>,
+    deleted_uids: BTreeSet<String>,
+    /// The number of objects at each `Settled`.
+    settled: Vec<usize>,
+}
+
+impl Copy {
+    fn apply(&mut self, event: KindEvent<MetadataOnly<DynamicObject>>) {
+        match event {
+            KindEvent::Object(kind, change) => {
+                let state = |it: &Obj<MetadataOnly<DynamicObject>>| (it.uid().to_string(), it.version().to_string());
+                let id = (kind.to_string(), change.key().to_string());
+                assert_eq!(self.objects.remove(&id), change.old().map(state), "{kind}: {change}");
+                if matches!(change, Notification::Deleted { .. }) {
+                    self.deleted_uids.insert(change.object().uid().to_string());
+                } else {
+                    self.objects.insert(id, state(change.object()));
+                }
+            }
+            KindEvent::State(kind, KindState::Gone) => _ = self.states.remove(&kind.to_string()),
+            KindEvent::State(kind, state) => _ = self.states.insert(kind.to_string(), state),
+            KindEvent::Settled => self.settled.push(self.objects.len()),
+            _ => unreachable!("unknown kind of event"),
+        }
+    }
+}
+
+fn fast_factory(served: &Served, interval: Duration, log: &Log) -> Factory {
+    let mut tuning = tuning();
+    tuning.poll_interval = interval;
+    let log = log.clone();
+    let options = FactoryOptions::observed(Arc::new(move |observed| {
+        if let Observed::Request(request) = observed {
+            log.add(request.target());
+        }
+    }));
+    Factory::with_options(client(served), options.with_defaults(InformerDefaults::new().tuning(tuning)))
+}
+
+fn follow(factory: &Factory, accepts: fn(&Resource) -> bool) -> FollowedKinds<MetadataOnly<DynamicObject>> {
+    factory.follow_kinds(move |found| accepts(&found.resource).then(|| InformerSpec::of(found.resource.clone())))
+}
+
+/// Applies the events to the copy. It stands still while the test holds the copy's lock.
+fn consume(all: &FollowedKinds<MetadataOnly<DynamicObject>>) -> (Arc<Mutex<Copy>>, thread::JoinHandle<()>) {
+    let copy = Arc::new(Mutex::new(Copy::default()));
+    let shared = Arc::clone(&copy);
+    let mut events = all.events();
+    let consumer = background!({
+        loop {
+            let Some(event) = wait!(events.next()) else { break };
+            shared.lock().unwrap().apply(event);
+        }
+    });
+    (copy, consumer)
+}
+
+fn custom(number: u64, version: &str) -> Resource {
+    Resource::dynamic(GROUP, version, &format!("thing{number}s"), &format!("Thing{number}"), true)
+}
+
+/// Installs or changes a CRD that serves these versions, and stores v1.
+fn define(served: &Served, number: u64, served_versions: &[&str]) {
+    let Resource { plural, kind, .. } = custom(number, "v1");
+    let schema = json!({"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": true}});
+    let versions = ["v1", "v2"].map(
+        |name| json!({"name": name, "served": served_versions.contains(&name), "storage": name == "v1", "schema": schema}),
+    );
+    let definition = json!({
+        "metadata": {"name": format!("{plural}.{GROUP}")},
+        "spec": {"group": GROUP, "scope": "Namespaced", "names": {"plural": plural, "kind": kind}, "versions": versions},
+    });
+    served.with(|server, _| server.put(&DEFINITIONS, &definition.to_string()).unwrap());
+}
+
+#[test]
+fn copy_converges_while_kinds_come_go_change_their_version_and_are_forbidden() {
+    on_runtime(|| {
+        for seed in test_support::seeds(4) {
+            let mut rng = Rng::new(seed);
+            let served = serve();
+            let factory = fast_factory(&served, Duration::from_millis(30), &Log::default());
+            let all = follow(&factory, |resource| resource.group == GROUP);
+            let (copy, consumer) = consume(&all);
+            factory.start();
+
+            let mut installed = BTreeMap::<u64, &str>::new();
+            let mut pause = None;
+            let on_server = |installed: &BTreeMap<u64, &str>| {
+                let mut objects = BTreeMap::new();
+                for (number, version) in installed {
+                    let resource = custom(*number, version);
+                    for object in served.with(|server, _| server.list(&resource)) {
+                        let json: serde_json::Value = serde_json::from_str(object.json()).unwrap();
+                        let state =
+                            (json["metadata"]["uid"].as_str().unwrap().to_string(), object.version().to_string());
+                        objects.insert((GroupKind::from(&resource).to_string(), object.key().to_string()), state);
+                    }
+                }
+                objects
+            };
+            for step in 0..120 {
+                let number = rng.below(3);
+                let resource = installed.get(&number).map(|version| custom(number, version));
+                let key = Key::new("default", &format!("o{}", rng.below(4)));
+                match (rng.below(20), resource) {
+                    (0..=2, _) | (_, None) => {
+                        let versions: &[&str] = [&["v1"][..], &["v2"], &["v2", "v1"]][rng.below(3) as usize];
+                        define(&served, number, versions);
+                        installed.insert(number, versions[0]);
+                    }
+                    (3, Some(resource)) => {
+                        served.with(|server, _| server.delete(&DEFINITIONS, &Key::new("", &resource.to_string())));
+                        installed.remove(&number);
+                    }
+                    (4, Some(resource)) => served.with(|server, _| {
+                        let code = [403, 404, 503][rng.below(3) as usize];
+                        server.inject(Fault::fail(code).resource(&resource.to_string()).always());
+                        server.drop_watches();
+                    }),
+                    (5 | 6, _) => served.with(|server, _| server.clear_faults()),
+                    (7, _) => pause = if pause.is_some() { None } else { Some(copy.lock().unwrap()) },
+                    (8..=11, Some(resource)) => _ = served.with(|server, _| server.delete(&resource, &key)),
+                    (_, Some(resource)) => {
+                        let object = json!({
+                            "apiVersion": resource.api_version().to_string(),
+                            "kind": resource.kind,
+                            "metadata": {"namespace": "default", "name": key.name()},
+                            "step": step,
+                        });
+                        served.with(|server, _| server.put(&resource, &object.to_string()).unwrap());
+                    }
+                }
+                thread::sleep(Duration::from_millis(rng.below(15)));
+                if pause.is_none() {
+                    let deleted = copy.lock().unwrap().deleted_uids.clone();
+                    let living = on_server(&installed).into_iter().find(|(_, (uid, _))| deleted.contains(uid));
+                    assert_eq!(living, None, "seed {seed}: a living object was reported as deleted");
+                }
+            }
+            drop(pause);
+            served.with(|server, _| server.clear_faults());
+
+            let expected = on_server(&installed);
+            let states = installed.keys().map(|number| (format!("Thing{number}.{GROUP}"), KindState::Synced));
+            let states = BTreeMap::from_iter(states);
+            eventually(&format!("seed {seed}: the copy has {expected:?}"), || {
+                let copy = copy.lock().unwrap();
+                let resources = installed.iter().map(|(number, version)| custom(*number, version));
+                copy.objects == expected
+                    && copy.states == states
+                    && all.kinds().into_iter().map(|it| it.resource).eq(resources)
+            });
+            block_on(factory.stop(LONG)).unwrap();
+            consumer.join().unwrap();
+            let copy = copy.lock().unwrap();
+            assert!(expected.values().all(|(uid, _)| !copy.deleted_uids.contains(uid)), "seed {seed}");
+            assert_eq!(copy.settled.len(), 1, "seed {seed}");
+        }
+    });
+}
+
+#[test]
+fn settled_follows_all_objects_and_events_are_followed_once() {
+    on_runtime(|| {
+        let served = serve_with(SimConfig::default(), "127.0.0.1:0", &["configmaps=300:400"]);
+        let factory = factory(&served);
+        let own = factory.informer_of::<MetadataOnly<DynamicObject>>(ConfigMap::resource());
+        let all = follow(&factory, |_| true);
+        assert!(matches!(block_on(all.settled(LONG)), Err(Error::NotSynced(_))), "it was never started");
+        let (copy, consumer) = consume(&all);
+        factory.start();
+        block_on(all.settled(LONG)).unwrap();
+        block_on(own.synced(LONG)).unwrap();
+
+        assert_eq!(all.lister(&GroupKind::new("", "ConfigMap")).unwrap().len(), 300);
+        assert!(all.kinds().iter().all(|followed| followed.state == KindState::Synced), "{all:?}");
+        assert_eq!(all.kinds().iter().filter(|followed| followed.kind.kind() == "Event").count(), 1);
+        eventually("the stream has settled", || !copy.lock().unwrap().settled.is_empty());
+        let cached: usize = all.kinds().iter().map(|followed| all.lister(&followed.kind).unwrap().len()).sum();
+        assert_eq!(copy.lock().unwrap().settled, [cached]);
+        block_on(factory.stop(LONG)).unwrap();
+        consumer.join().unwrap();
+    });
+}
+
+#[test]
+fn forbidden_kinds_cost_one_request_each_and_one_warning() {
+    on_runtime(|| {
+        let served = serve();
+        for number in 100..120 {
+            define(&served, number, &["v1"]);
+            served.with(|server, _| server.inject(Fault::fail(403).resource(&format!("thing{number}s")).always()));
+        }
+        assert_eq!(warnings_with("Thing100"), [""; 0]);
+        let requests = Log::default();
+        let factory = fast_factory(&served, LONG, &requests);
+        let all = follow(&factory, |resource| resource.group == GROUP || resource.plural == "secrets");
+        factory.start();
+        block_on(all.settled(LONG)).unwrap();
+        block_on(factory.synced(LONG)).unwrap();
+
+        assert_eq!(all.kinds().iter().filter(|followed| followed.state == KindState::Forbidden).count(), 20);
+        assert!(all.lister(&GroupKind::new(GROUP, "Thing100")).is_none());
+        // Ten backoffs of an ordinary informer.
+        thread::sleep(Duration::from_millis(50));
+        let count = requests.len();
+        thread::sleep(Duration::from_millis(300));
+        assert_eq!(requests.len(), count);
+        assert_eq!(warnings_with("20 of 21 kinds are forbidden, including Thing100").len(), 1);
+        assert_eq!(warnings_with("thing100s"), [""; 0]);
+        block_on(factory.stop(LONG)).unwrap();
+    });
+}
+
+#[test]
+fn eight_first_lists_run_at_once_and_a_drop_stops_them() {
+    on_runtime(|| {
+        let served = serve();
+        served.with(|server, _| server.inject(Fault::delay(100 * LONG).always()));
+        let requests = Log::default();
+        let factory = fast_factory(&served, LONG, &requests);
+        factory.start();
+        let all = follow(&factory, |_| true);
+        requests.wait_for(8);
+        assert!(
+            matches!(block_on(all.settled(Duration::from_millis(200))), Err(Error::NotSynced(all)) if all.len() == 8)
+        );
+        assert_eq!(requests.len(), 8);
+        drop(all);
+        eventually("the requests have ended", || served.with(|server, _| server.open_calls()) == 0);
+        block_on(factory.stop(STOP)).unwrap();
+    });
+}
+
+#[test]
+fn stop_does_not_wait_for_discovery() {
+    on_runtime(|| {
+        let server = Script::start(|_| Reply::talk(until_closed));
+        let factory = factory_of(&server.url());
+        let all = follow(&factory, |_| true);
+        factory.start();
+        eventually("discovery has begun", || !server.requests().is_empty());
+        block_on(factory.stop(LONG)).unwrap();
+        assert!(matches!(block_on(all.settled(LONG)), Err(Error::Stopped)));
+    });
+}
+
+#[test]
+fn informer_settles_at_its_sync_or_its_first_refusal() {
+    on_runtime(|| {
+        for (code, is_refusal) in [(401, true), (403, true), (404, true), (429, false), (500, false), (503, false)] {
+            let served = serve();
+            let fault = if is_refusal { Fault::fail(code).always() } else { Fault::fail(code) };
+            served.with(|server, _| server.inject(fault));
+            let factory = factory(&served);
+            let maps = factory.informer_with(paged::<ConfigMap>());
+            factory.start();
+            assert_eq!(block_on(maps.settled(100 * LONG)).is_err(), is_refusal, "{code}");
+            assert_eq!(maps.has_synced(), !is_refusal, "{code}");
+            block_on(factory.stop(LONG)).unwrap();
+        }
+    });
+}

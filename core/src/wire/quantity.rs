@@ -23,6 +23,7 @@ const BINARY_SUFFIXES: [&str; 7] = ["", "Ki", "Mi", "Gi", "Ti", "Pi", "Ei"];
 /// The server keeps nine decimal places.
 const NANO: i32 = -9;
 const NANOS_PER_UNIT: i128 = 1_000_000_000;
+const MAX_NANOS: i128 = i64::MAX as i128 * NANOS_PER_UNIT;
 
 /// The factor after a number.
 #[derive(Clone, Copy)]
@@ -49,15 +50,19 @@ enum Suffix {
 /// ```
 #[doc(alias = "AsApproximateFloat64")]
 pub fn parse_quantity(text: &str) -> Option<f64> {
+    approximate(text).filter(|value| value.is_finite())
+}
+
+/// The value, which may be infinite.
+fn approximate(text: &str) -> Option<f64> {
     let (number, suffix) = split(text)?;
     let number: f64 = number.parse().ok()?;
-    let value = match suffix {
+    Some(match suffix {
         Suffix::Decimal(power @ 0..) => number * 10_u64.pow(power.unsigned_abs()) as f64,
         Suffix::Decimal(power) => number / 10_u64.pow(power.unsigned_abs()) as f64,
         Suffix::Exponent(_) => text.parse().ok()?,
         Suffix::Binary(power) => number * 1024_u64.pow(power) as f64,
-    };
-    value.is_finite().then_some(value)
+    })
 }
 
 /// The approximate value, or `None` if `value` is not a valid quantity.
@@ -80,7 +85,8 @@ pub fn quantity(value: &Value) -> Option<f64> {
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
 ///
-/// Its range is ±10²⁹. Parsing fails beyond that, or with more than 38 digits, and arithmetic saturates.
+/// Parsing caps the magnitude at 2⁶³ − 1, the documented range of quantities, so that a larger one still decodes and sums of
+/// such values stay exact. Arithmetic saturates at about 10²⁹. A smaller value with more than 38 digits does not parse.
 #[derive(Clone, Copy, Default)]
 #[doc(alias = "resource.Quantity")]
 pub struct Quantity {
@@ -149,7 +155,7 @@ impl Quantity {
         let mut notation = notation;
         if notation == Notation::Binary {
             // The server caps binary quantities, and does not write a fraction of one as binary.
-            magnitude = magnitude.min(i128::from(i64::MAX) * NANOS_PER_UNIT);
+            magnitude = magnitude.min(MAX_NANOS);
             if (1..NANOS_PER_UNIT).contains(&magnitude) {
                 notation = Notation::Decimal;
             }
@@ -162,7 +168,12 @@ impl FromStr for Quantity {
     type Err = QuantityError;
 
     fn from_str(text: &str) -> Result<Self, QuantityError> {
-        Quantity::parse(text).ok_or(QuantityError)
+        if let Some(Quantity { nanos, notation }) = Quantity::parse(text) {
+            return Ok(Quantity { nanos: nanos.clamp(-MAX_NANOS, MAX_NANOS), notation });
+        }
+        // It may be too large for exact arithmetic.
+        let value = approximate(text).filter(|value| value.abs() >= i64::MAX as f64).ok_or(QuantityError)?;
+        Ok(Quantity::from(if value < 0.0 { -i64::MAX } else { i64::MAX }))
     }
 }
 
@@ -394,15 +405,26 @@ mod tests {
     fn quantity_decodes_from_a_string_or_a_number() {
         let all: [Quantity; 5] = serde_json::from_str(r#"["1.5Gi", 8, 0.1, -2, 1e3]"#).unwrap();
         assert_eq!(serde_json::to_string(&all).unwrap(), r#"["1536Mi","8","100m","-2","1k"]"#);
-        for json in [r#""1GB""#, r#"".-5""#, r#""1e30""#, "true", "{}", "null"] {
+        for json in [r#""1GB""#, r#"".-5""#, "true", "{}", "null"] {
             assert!(serde_json::from_str::<Quantity>(json).is_err(), "{json}");
         }
     }
 
     #[test]
     fn arithmetic_saturates() {
-        let huge: Quantity = "1e29".parse().unwrap();
-        assert!(huge + huge > huge && huge * -9 < huge * -1 && (huge * 9).units() > 0 && (huge * -9).millis() < 0);
+        let huge = Quantity::from(i64::MAX);
+        assert!((huge * i64::MAX + huge).units() > 0 && (huge * i64::MIN - huge).millis() < 0);
+    }
+
+    #[test]
+    fn value_beyond_the_range_is_capped_and_leaves_sums_exact() {
+        let small: Quantity = "300m".parse().unwrap();
+        for text in ["10E", "1e29", "1e30", "1e999", "9Ei", &"9".repeat(60)] {
+            let huge: Quantity = text.parse().unwrap();
+            assert_eq!(huge, i64::MAX.into(), "{text}");
+            assert_eq!(format!("-{text}").parse(), Ok(huge * -1), "{text}");
+            assert_eq!(small + huge + huge - huge - huge, small, "{text}");
+        }
     }
 
     #[test]

@@ -254,9 +254,47 @@ fn eight_first_lists_run_at_once_and_a_drop_stops_them() {
 }
 
 #[test]
+fn version_changes_beside_a_failing_one_only_if_the_present_one_is_not_served() {
+    on_runtime(|| {
+        let served_versions = Arc::new(Mutex::new(vec!["v1"]));
+        let shared = Arc::clone(&served_versions);
+        let server = Script::start(move |request| {
+            let entry = json!({"resource": "things", "responseKind": {"kind": "Thing"}, "verbs": ["list", "watch"]});
+            let mut versions =
+                Vec::from_iter(shared.lock().unwrap().iter().map(|it| json!({"version": it, "resources": [entry]})));
+            versions.push(json!({"version": "v0", "freshness": "Stale"}));
+            let body = match request.split([' ', '?']).nth(1).unwrap() {
+                "/api" => json!({}),
+                "/apis" => json!({"items": [{"metadata": {"name": GROUP}, "versions": versions}]}),
+                _ if request.contains("watch=") => return Reply::Silence,
+                _ => json!({"metadata": {"resourceVersion": "1"}, "items": []}),
+            };
+            Reply::Respond(200, body.to_string())
+        });
+        let mut tuning = tuning();
+        tuning.poll_interval = Duration::from_millis(20);
+        let defaults = InformerDefaults::new().tuning(tuning).strategy(adapter::caching::ListStrategy::Paged);
+        let factory =
+            Factory::with_options(client_of(&server.url()), FactoryOptions::default().with_defaults(defaults));
+        let all = follow(&factory, |_| true);
+        factory.start();
+        block_on(all.settled(LONG)).unwrap();
+
+        *served_versions.lock().unwrap() = vec!["v2", "v1"];
+        let discoveries = || server.requests().iter().filter(|request| request.contains("/apis ")).count();
+        let before = discoveries();
+        eventually("discovery has run again", || discoveries() > before + 3);
+        assert_eq!(all.kinds()[0].resource.version, "v1");
+        *served_versions.lock().unwrap() = vec!["v2"];
+        eventually("v2 is followed", || all.kinds()[0].resource.version == "v2");
+        block_on(factory.stop(LONG)).unwrap();
+    });
+}
+
+#[test]
 fn stop_does_not_wait_for_discovery() {
     on_runtime(|| {
-        let server = Script::start(|_| Reply::talk(until_closed));
+        let server = Script::start(|_| Reply::Silence);
         let factory = factory_of(&server.url());
         let all = follow(&factory, |_| true);
         factory.start();

@@ -162,6 +162,10 @@ fn files_import_each_other_without_circles() {
     for (above, folder) in FOLDERS {
         let mut sources = Vec::new();
         for file in files(folder).iter().filter(|file| file.extension() == Some("rs".as_ref()) && !is_test(file)) {
+            // The first only re-exports, and the second is a part of its parent.
+            if file.ends_with("__private.rs") || file.ends_with("admission/writes.rs") {
+                continue;
+            }
             sources.push((file.strip_prefix(above).unwrap().to_str().unwrap().replace('\\', "/"), read(file)));
         }
         let circular = circular_imports(&sources);

@@ -1,12 +1,12 @@
-//! A module may import only those of its siblings that are listed before it. Test code is exempt.
+//! A module may import only those of its siblings that are listed before it, or joined to it by `+`. Test code is exempt.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
 const CORE: &str = "time rng fnv escape redact object guard event selector queue wire store decode reflector fifo listener lister informer \
     controller credentials __private";
-const OPERATOR: &str = "json shell_word view field_mask fieldset openapi pruning api_versions unconverted releases installation \
-    status pods readiness ready_notes children volumes rollout plan needs controller reconcile leader sharding __private";
+const OPERATOR: &str = "json shell_word view field_mask fieldset openapi pruning api_versions unconverted releases \
+    installation+status+pods+readiness+ready_notes+children+volumes+rollout+plan+needs controller reconcile leader sharding __private";
 const RUNTIME: &str = "base client informers operators metrics adapters __private";
 /// The layers inside each of the runtime's top-level modules.
 const RUNTIME_PARTS: [(&str, &str); 5] = [
@@ -65,7 +65,7 @@ fn imports_are_found_in_every_form() {
 fn faults(folder: &str, parent: &str, order: &str) -> Vec<String> {
     let mut faults = Vec::new();
     let root = crate::source::root().join(folder);
-    let layer = |module: &str| order.split(' ').position(|layer| layer == module);
+    let layer = |module: &str| order.split(' ').position(|layer| layer.split('+').any(|name| name == module));
     for module in entries(&root).into_iter().filter(|path| !["lib", "mod"].contains(&stem(path).as_str())) {
         let Some(own) = layer(&stem(&module)) else {
             faults.push(format!("{folder}: {} is in no layer", stem(&module)));

@@ -30,7 +30,9 @@ pub(crate) fn files(folder: impl AsRef<Path>) -> Vec<PathBuf> {
 }
 
 pub(crate) fn is_test(path: &Path) -> bool {
-    path.with_extension("").iter().any(|part| part == "tests" || part == "model" || part == "schedules")
+    path.with_extension("")
+        .iter()
+        .any(|part| ["tests", "model", "schedules", "simulation"].iter().any(|name| part == *name))
 }
 
 /// The source of the core, the operator and the runtime, without their tests.

@@ -3,7 +3,7 @@
 use super::need::VERBS;
 use super::{Access, Needs, Permission};
 use alloc::collections::{BTreeMap, BTreeSet};
-use alloc::string::String;
+use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::fmt;
 use serde_json::{Value, json};
@@ -56,7 +56,11 @@ impl fmt::Display for PolicyRule {
     /// One line of YAML, for a message.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Access { group, resource, name, .. } = &self.access;
-        let group = if group.is_empty() { "\"\"" } else { group };
+        // A plain `*` would begin an alias.
+        let quoted = |name: &str| {
+            if name.is_empty() || name.starts_with('*') { Value::from(name).to_string() } else { name.into() }
+        };
+        let [group, resource] = [group, resource].map(|name| quoted(name));
         write!(f, "{{apiGroups: [{group}], resources: [{resource}], ")?;
         if !name.is_empty() {
             write!(f, "resourceNames: [{}], ", Value::from(&**name))?;

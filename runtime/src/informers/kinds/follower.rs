@@ -36,6 +36,8 @@ pub struct Follower<T> {
     signs_of_change: u64,
     /// The forbidden kinds at the last summary.
     reported: BTreeSet<GroupKind>,
+    /// The earliest time for the next summary. A revoked role shows in one kind after the other.
+    next_summary: Time,
 }
 
 /// What the adapter does next.
@@ -65,6 +67,7 @@ impl<T: Send + Sync + 'static> Follower<T> {
             discovery_errors: Vec::new(),
             signs_of_change: 0,
             reported: BTreeSet::new(),
+            next_summary: Time::ZERO,
         };
         (follower, followed)
     }
@@ -123,7 +126,7 @@ impl<T: Send + Sync + 'static> Follower<T> {
         }
         for (kind, spec) in offers {
             match self.slots.get_mut(&kind) {
-                Some(slot) => slot.offer(spec, has_failed(&kind), now),
+                Some(slot) => slot.offer(spec, discovery, now),
                 None => _ = self.slots.insert(kind, Slot::new(spec)),
             }
         }
@@ -151,8 +154,8 @@ impl<T: Send + Sync + 'static> Follower<T> {
         };
         let kinds: BTreeMap<_, _> = self.slots.iter().map(entry).collect();
         let is_settled = self.has_discovered && kinds.values().all(|entry| entry.state != KindState::Listing);
-        if is_settled {
-            self.report_forbidden(&kinds);
+        if is_settled && now >= self.next_summary {
+            self.report_forbidden(&kinds, now);
         }
 
         let unsettled = (old.unsettled.is_some() && !is_settled).then(|| self.lagging());
@@ -169,11 +172,12 @@ impl<T: Send + Sync + 'static> Follower<T> {
     }
 
     /// Logs one line for all forbidden kinds, if one of them is new.
-    fn report_forbidden(&mut self, kinds: &BTreeMap<GroupKind, Entry<T>>) {
+    fn report_forbidden(&mut self, kinds: &BTreeMap<GroupKind, Entry<T>>, now: Time) {
         let forbidden = kinds.iter().filter(|(_, entry)| entry.state == KindState::Forbidden);
         let forbidden: BTreeSet<_> = forbidden.map(|(kind, _)| kind.clone()).collect();
         let new: Vec<_> = forbidden.difference(&self.reported).take(NAMED_KINDS).map(ToString::to_string).collect();
         if !new.is_empty() {
+            self.next_summary = now + self.interval;
             log_warning(format_args!(
                 "{} of {} kinds are forbidden, including {}; grant list and watch on them, or reject them in the function \
                  of follow_kinds",

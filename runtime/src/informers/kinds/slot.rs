@@ -13,6 +13,7 @@ use crate::base::error::Lagging;
 use crate::base::observe::tracing::log_warning;
 use crate::base::sync::Arc;
 use crate::base::sync::atomic::Ordering;
+use crate::client::api::Discovery;
 use crate::informers::factory::{FactoryCore, Leased};
 use crate::informers::informer::{InformerSpec, Status};
 use informer_core::Resource;
@@ -48,12 +49,13 @@ impl<T: Send + Sync + 'static> Slot<T> {
         Slot { wanted, is_offered: true, cache: None, successor: Successor::Queued(Box::new(spec)) }
     }
 
-    /// Takes the spec from a later discovery. If a version of the group `has_failed` there, the preferred one is not known.
-    pub(super) fn offer(&mut self, spec: InformerSpec<T>, has_failed: bool, now: Time) {
+    /// Takes the spec from a later discovery.
+    pub(super) fn offer(&mut self, spec: InformerSpec<T>, discovery: &Discovery, now: Time) {
         self.is_offered = true;
         let offered = &spec.config.reflector.resource;
         let running = self.cache.as_ref().filter(|cache| !cache.is_stopped());
-        if running.is_some_and(|cache| has_failed || cache.resource() == offered) {
+        if running.is_some_and(|cache| cache.resource() == offered || stays_beside_failure(cache.resource(), discovery))
+        {
             self.successor = Successor::None;
             return;
         }
@@ -152,6 +154,13 @@ impl<T: Send + Sync + 'static> Slot<T> {
         let last_event = if defines_kinds { status.health.last_event.load(Ordering::Relaxed) } else { 0 };
         last_event.wrapping_add(u64::from(status.is_absent() || status.failure_code() == Some(404)))
     }
+}
+
+/// While a version of its group fails, the preferred one is not known. So a cache keeps its version, unless that has gone.
+fn stays_beside_failure(cached: &Resource, discovery: &Discovery) -> bool {
+    let is_listed = || discovery.resources().iter().any(|found| found.resource == *cached);
+    let mut failures = discovery.failures().iter().filter(|failure| failure.group == cached.group);
+    failures.any(|failure| failure.version == cached.version || is_listed())
 }
 
 fn is_failing(status: &Status, now: Time) -> bool {

@@ -30,8 +30,11 @@ impl Server {
             let wanted = text(&binding["metadata"][field]);
             let stored = text(&pod["metadata"][field]);
             if !wanted.is_empty() && wanted != stored {
-                let why =
-                    format!("Precondition failed: {label} in precondition: {wanted}, {label} in object meta: {stored}");
+                let why = format!(
+                    "StorageError: invalid object, Code: 4, Key: /registry/pods/{}/{}, ResourceVersion: 0, AdditionalErrorMsg: \
+                     Precondition failed: {label} in precondition: {wanted}, {label} in object meta: {stored}",
+                    target.namespace, target.name
+                );
                 return Err(Status::conflict(&self.by_plural(target), why));
             }
         }

@@ -10,10 +10,11 @@
 //! | any other | the parent, or a withdrawn revision | free |
 
 use super::reservations::Reservations;
-use super::{Census, Key, Role, RolloutPhase};
+use super::{Census, Role, RolloutPhase};
 use crate::rollout::trial::Slot;
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
+use informer_core::Key;
 
 /// The default limit is at most this part of the parents.
 const LARGEST_SHARE: usize = 10;

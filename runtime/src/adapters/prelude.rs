@@ -9,7 +9,7 @@ pub use super::exports::{
     Rollout, RunWhen, Sharding,
 };
 pub use super::exports::{
-    Condition, Config, DeleteOptions, DynamicObject, Error, FactoryOptions, InformerSpec, Key, LabelSelector,
+    Compact, Condition, Config, DeleteOptions, DynamicObject, Error, FactoryOptions, InformerSpec, Key, LabelSelector,
     ListOptions, Lister, Lookup, Meta, Metadata, Notification, Obj, Object, Resource, ShardBy, impl_object, projection,
 };
 pub use std::time::Duration;

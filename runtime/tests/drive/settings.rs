@@ -267,6 +267,17 @@ fn default_transforms_surround_those_of_the_spec() {
 }
 
 #[test]
+fn typed_default_transform_refuses_the_compact_form_of_its_type() {
+    use informer_runtime::informers::cache::compact::Compact;
+
+    let compact = || InformerSpec::<Compact<DynamicObject>>::of(pods());
+    let factory = with_defaults(&InformerDefaults::new().transform_for(|_: &mut DynamicObject| {}));
+    assert!(matches!(factory.informer(compact()), Err(Error::InvalidSpec(text)) if text.contains("transform_for")));
+    factory.informer(compact().without_defaults()).unwrap();
+    with_defaults(&InformerDefaults::new().transform_for(|_: &mut String| {})).informer(compact()).unwrap();
+}
+
+#[test]
 fn first_save_without_a_schema_warns() {
     for (spec, expected) in [(spec(), &["call schema(name)"][..]), (spec().schema("pods"), &[])] {
         let (factory, reports) = reporting();

@@ -83,10 +83,13 @@ long() { # PART STEP…
 
 released=$(sed -n 's/^released=//p' .ci/semver)
 
-# True if a file was added or edited since the last release, or if this clone lacks that release. A move is no edit.
+# True if a file has new code since the last release, or if this clone lacks that release. A move does not count, and neither
+# does an edit of only comments, or of only lines with a path in the repository.
 has_changed() { # PATHSPEC…
-    local edited
-    edited=$(git diff -M100% --diff-filter=AM --name-only "$released" 2>/dev/null) || return 0
+    if [ -z "${edited+set}" ]; then
+        git cat-file -e "$released^{commit}" 2>/dev/null || return 0
+        edited=$(git diff -M -U0 -I '^[[:space:]]*//' -I '(peers|conformance)/|"\.\.[/"]' "$released" | sed -n 's|^+++ b/||p')
+    fi
     grep -qFx -f <(git ls-files -- "$@") <<<"$edited"
 }
 

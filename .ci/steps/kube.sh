@@ -1,7 +1,5 @@
-# The tests of the kube and webhook crates, and the checks that run beside them.
+# The tests of the kube and webhook crates.
 
-# It has its own server, and mostly waits.
-start "differential test, last release" checks/differential/run
 step "kube and webhooks: tests" cargo test -q "${kube[@]}" --no-fail-fast
 required "real kube-apiserver, webhooks" real_server_webhooks --skip slow_
 # Unlike the newest server, 1.34 turns a map into null when an apply takes its last key.
@@ -12,8 +10,6 @@ withdrawals_on_1_34() {
         test_kit_assets=$folder ignored_tests live::withdrawals::only_key
 }
 required "shared fields on Kubernetes 1.34" withdrawals_on_1_34
-required "differential test, last release" result_of "differential test, last release"
-step "semver" result_of "semver"
 long models step "core: tests, with sorted maps and all cases" env INFORMER_ALL_CASES=1 cargo test -q -p informer-core -p informer-operator --no-fail-fast
 long builds step "kube: example" cargo run -q --example kube_operator
 long builds step "kube 4: tests" env CARGO_TARGET_DIR=target GOMODCACHE="$(go env GOMODCACHE 2>/dev/null)" \

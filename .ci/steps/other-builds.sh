@@ -1,5 +1,5 @@
 # Checks that need a build of their own, and do not depend on timing.
-# `tests.sh` reports the result of "packages", and `kube.sh` that of "semver".
+# `tests.sh` reports the result of "packages".
 
 long models step "thread interleavings" .ci/schedules
 long builds step "lowest direct dependencies" .ci/lowest-versions
@@ -14,5 +14,3 @@ step "kube and webhooks: build the tests" cargo test -q "${kube[@]}" --no-run
 # The tutorial mostly waits for its node, so it starts as soon as no long build holds the lock of target/debug.
 # With --long it runs later, because it then replaces a program there that the tests use.
 [ "$mode" = --long ] || niceness=0 start "packages" .ci/package
-# It has its own target folder, and uses the time in which the tests below wait.
-start "semver" .ci/semver

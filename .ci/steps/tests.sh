@@ -6,7 +6,13 @@ go_vet() { # MODULE
     local folders folder packages=()
     folders=$(go list -C "checks/peers/$1" -find -f '{{.Dir}}' ./...) || return
     while read -r folder; do
-        needs_lint ":(glob)$folder/*.go" && packages+=("$folder")
+        needs_lint ":(glob)$folder/*.go" || continue
+        # Compiling another version of client-go takes five minutes, so the default run uses the API server's where it can.
+        if [ -z "$mode" ] && ! grep -qE 'informer.test/|controller-runtime/' "$folder"/*.go; then
+            go vet -C checks/peers/apiserver -mod=readonly -trimpath "$folder"/*.go || return
+        else
+            packages+=("$folder")
+        fi
     done <<<"$folders"
     [ ${#packages[@]} = 0 ] || go vet -C "checks/peers/$1" -trimpath "${packages[@]}"
 }

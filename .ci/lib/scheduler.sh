@@ -88,7 +88,7 @@ released=$(sed -n 's/^released=//p' .ci/semver)
 has_changed() { # PATHSPEC…
     if [ -z "${edited+set}" ]; then
         git cat-file -e "$released^{commit}" 2>/dev/null || return 0
-        edited=$(git diff -M -U0 -I '^[[:space:]]*//' -I '(peers|conformance)/|"\.\.[/"]' "$released" | sed -n 's|^+++ b/||p')
+        edited=$(git diff -M25% -U0 -I '^[[:space:]]*//' -I '(peers|conformance)/|"\.\.[/"]' "$released" | sed -n 's|^+++ b/||p')
     fi
     grep -qFx -f <(git ls-files -- "$@") <<<"$edited"
 }

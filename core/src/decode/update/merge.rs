@@ -44,7 +44,6 @@ impl Merge {
         let no_members = Members::new();
         match (stored, body) {
             (Some(stored), _) if read == body => Ok(stored.clone()),
-            (Some(stored), _) if read == stored => Ok(body.clone()),
             (Some(Value::Object(stored)), Value::Object(body)) => {
                 self.members(place, stored, read.as_object().unwrap_or(&no_members), body).map(Value::Object)
             }

@@ -249,7 +249,8 @@ fn hash_set_keeps_its_stored_order_and_causes_no_default_to_be_written() {
         #[serde(default)]
         replicas: u32,
     }
-    for _ in 0..20 {
+    // In about one round of a hundred, the set happens to be read in its stored order.
+    for _ in 0..1000 {
         let sent = update(&json!({"tags": [5, 3, 8, 1, 9, 2]}), |spec: &mut Spec| _ = spec.tags.remove(&8));
         assert_eq!(sent, Ok(json!({"tags": [5, 3, 1, 9, 2]})));
     }

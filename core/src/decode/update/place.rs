@@ -4,7 +4,7 @@
 //! put a value at the place, decode and encode the document, and compare the results.
 //!
 //! An experiment for each item of a long list must not decode the whole list. So the document has only the item on the
-//! path, and its other lists are empty. The whole object is used only if the type rejects that, as it does for a tuple.
+//! path, and its other lists are empty. The whole object is used only if the type cannot read that, as with a tuple.
 
 use crate::object::DecodeError;
 use alloc::format;
@@ -66,11 +66,16 @@ impl<'a> Place<'a> {
     }
 
     fn try_optional(&self, value: Option<Value>) -> Option<Value> {
-        let size = self.size.get_or_init(|| {
-            let small = self.document(Some(self.value.clone()), Size::Small);
-            if (self.round_trip)(&small).is_ok() { Size::Small } else { Size::Whole }
-        });
+        let size = self.size.get_or_init(|| if self.works_in_small_document() { Size::Small } else { Size::Whole });
         (self.round_trip)(&self.document(value, *size)).ok()
+    }
+
+    /// False if the type rejects the small document, or ignores a list in it, as an untagged enum's other variant does.
+    fn works_in_small_document(&self) -> bool {
+        let read = |value: Value| (self.round_trip)(&self.document(Some(value), Size::Small)).ok();
+        let Some(with_value) = read(self.value.clone()) else { return false };
+        let has_items = self.value.as_array().is_some_and(|items| !items.is_empty());
+        !has_items || read(Value::Array(vec![])).is_none_or(|emptied| !is_same_in_any_order(&with_value, &emptied))
     }
 
     fn document(&self, value: Option<Value>, size: Size) -> Value {

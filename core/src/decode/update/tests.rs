@@ -257,6 +257,22 @@ fn hash_set_keeps_its_stored_order_and_causes_no_default_to_be_written() {
 }
 
 #[test]
+fn list_can_be_reordered_in_an_untagged_enum_with_a_fallback_variant() {
+    #[derive(Deserialize, Serialize)]
+    #[serde(untagged)]
+    enum Spec {
+        Steps { range: (u32, u32), steps: Vec<u32> },
+        Other {},
+    }
+    for order in [[1, 3, 2], [2, 1, 3], [2, 3, 1], [3, 1, 2], [3, 2, 1]] {
+        let sent = update(&json!({"range": [0, 9], "steps": [1, 2, 3]}), |spec: &mut Spec| {
+            *spec = Spec::Steps { range: (0, 9), steps: order.to_vec() };
+        });
+        assert_eq!(sent, Ok(json!({"range": [0, 9], "steps": order})));
+    }
+}
+
+#[test]
 fn tuple_and_struct_that_is_skipped_when_empty_keep_their_unknown_members() {
     #[derive(Deserialize, Serialize)]
     struct Spec {

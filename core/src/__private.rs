@@ -161,6 +161,7 @@ pub mod decode {
         IGNORE_MISFITS, Misfits, Probe, Variants, accepts_status, approximate_parent, decode_parent,
         decode_status_fields, probe, probe_object,
     };
+    pub use crate::object::field_set::with_empty_field_sets;
     pub use crate::object::json::decode_json;
     pub use crate::store::quarantine::{guessed_values, guessed_values_of_change};
 }

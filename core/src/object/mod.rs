@@ -29,6 +29,7 @@
 mod condition;
 mod content_hash;
 mod dynamic;
+pub(crate) mod field_set;
 mod foreign;
 mod from_value;
 pub(crate) mod identity;

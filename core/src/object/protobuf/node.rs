@@ -31,7 +31,7 @@ pub(super) enum Node<'a> {
 }
 
 impl<'a> Node<'a> {
-    fn new(element: &Type, payload: Payload<'a>) -> Result<Self, Invalid> {
+    pub(super) fn new(element: &Type, payload: Payload<'a>) -> Result<Self, Invalid> {
         Ok(match element {
             Type::Bool => Node::Bool(payload.int()? != 0),
             Type::Int32 => Node::Int((payload.int()? as i32).into()),

@@ -5,6 +5,7 @@ mod reader;
 #[cfg(test)]
 mod tests;
 
+use informer_core::__private::decode::with_empty_field_sets;
 use informer_core::__private::projection::Projection;
 use informer_core::object::{DecodeError, Schema};
 use informer_core::{DynamicObject, LossyObjectMeta, Object, Resource};
@@ -13,7 +14,7 @@ use reader::Reader;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::{Map, Value};
-use std::any::TypeId;
+use std::any::{TypeId, type_name};
 use std::fmt;
 use std::marker::PhantomData;
 
@@ -33,7 +34,7 @@ use std::marker::PhantomData;
 /// ```
 ///
 /// - An object is validated on arrival, and quarantined if it does not fit `T`. So `unpack` returns no error. Validating costs one
-///   decode, except for stable `k8s-openapi` kinds that arrive as protobuf and have their `managedFields` dropped.
+///   decode, except for stable `k8s-openapi` kinds that arrive as protobuf.
 /// - `metadata()` is a `LossyObjectMeta`. It is not compressed, so large annotations take their full size.
 /// - Objects with the same first owner are compressed against one of them. Many replicas compress best; random data such as keys
 ///   does not compress. When their template changes, a changed object takes that place.
@@ -105,11 +106,16 @@ impl<T: Object> Compact<T> {
     }
 
     fn pack(bytes: &[u8], schema: Option<Schema>, resource: &Resource) -> Result<Self, DecodeError> {
+        // The `ObjectMeta` of `k8s-openapi` would build the `managedFields` as JSON trees, which is most of a decode.
+        let builds_trees = schema.is_none() && type_name::<T::Meta>().starts_with("k8s_openapi::");
+        let reduced = if builds_trees { with_empty_field_sets(bytes) } else { None };
+        let checked = reduced.as_ref().map_or(bytes, String::as_bytes);
+
         // An object that does not fit `T` is quarantined now, as in any other cache, so that reads cannot fail.
-        if !schema.is_some_and(|schema| schema.is_known_to_decode::<T>(bytes)) {
-            decode_as::<T>(bytes, schema, resource)?;
+        if !schema.is_some_and(|schema| schema.is_known_to_decode::<T>(checked)) {
+            decode_as::<T>(checked, schema, resource)?;
         }
-        let Header { metadata } = decode_as(bytes, schema, resource)?;
+        let Header { metadata } = decode_as(checked, schema, resource)?;
         let owner = metadata.owner_references.first().map(|owner| owner.uid.as_str());
         Ok(Compact { packed: Packed::new(bytes, schema, resource, owner), metadata, object: PhantomData })
     }

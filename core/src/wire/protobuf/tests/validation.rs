@@ -8,7 +8,7 @@ fn schema<T: Object>() -> Schema {
     Schema::find("v1", &T::resource().kind).unwrap()
 }
 
-/// Checks `object`, which has no `managedFields`, and copies of it with one byte changed.
+/// Checks `object`, and copies of it with one byte changed.
 pub(super) fn check_mutations<T: Object>(object: &[u8]) {
     let schema = schema::<T>();
     let mut outcomes = [0; 2];
@@ -32,6 +32,8 @@ fn damaged_object_is_accepted_only_if_it_decodes() {
     check_mutations::<Pod>(
         &[metadata.clone(), bytes(2, container), bytes(3, nested(2, &[bytes(3, ""), bytes(4, int(1, 1))]))].concat(),
     );
+    let entry = nested(17, &[bytes(1, "kubelet"), bytes(7, bytes(1, r#"{"f:a":{".":{},"k:{\"b\":1}":{}}}"#))]);
+    check_mutations::<Pod>(&nested(1, &[bytes(1, "a"), entry]));
     check_mutations::<Secret>(&[metadata, pair(2, "key", "value")].concat());
 }
 
@@ -58,7 +60,7 @@ fn condition_without_its_required_timestamp_is_not_accepted() {
 }
 
 #[test]
-fn other_types_and_embedded_json_are_left_to_the_decoder() {
+fn other_types_and_invalid_embedded_json_are_left_to_the_decoder() {
     let schema = schema::<Pod>();
     let bad_address = bytes(3, bytes(6, "not an address"));
     assert!(schema.is_known_to_decode::<Pod>(&bad_address));

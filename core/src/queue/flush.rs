@@ -13,6 +13,9 @@ use super::{Place, WorkQueue};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
+/// A flush leaves the table room for this multiple of its keys, so that a queue of varying size is not rehashed each time.
+const TABLE_HEADROOM: usize = 4;
+
 /// Identifies a flush of one queue. Pass it to [`end_flush`], or the queue keeps it.
 #[derive(Debug)]
 #[must_use]
@@ -21,12 +24,15 @@ pub struct FlushId(usize);
 /// The number of attempts that must still end, by the slot of their key.
 pub(super) struct Flush(BTreeMap<u32, u8>);
 
-/// Starts a flush of the keys that the queue has now.
+/// Starts a flush of the keys that the queue has now. Its cost follows their number.
 pub fn begin_flush<K>(queue: &mut WorkQueue<K>) -> FlushId {
+    // The slab keeps its peak size, and a pass visits its vacant slots too. The table can shrink.
+    let entries = &queue.entries;
+    queue.table.shrink_to(TABLE_HEADROOM * entries.len(), |slot| entries[*slot as usize].hash);
+
     let mut attempts = BTreeMap::new();
-    for (slot, entry) in &queue.entries {
-        let slot = slot as u32;
-        let place = entry.stage.place();
+    for &slot in &queue.table {
+        let place = entries[slot as usize].stage.place();
         let has_current = matches!(place, Place::Processing | Place::ProcessingAgain);
         let has_next = matches!(place, Place::Ready | Place::ProcessingAgain) || queue.bursts.due(slot).is_some();
         if has_current || has_next {
@@ -54,7 +60,11 @@ pub fn end_flush<K>(queue: &mut WorkQueue<K>, flush: FlushId) {
 
 /// The keys that have failed since they last succeeded.
 pub fn failing_keys<K: Clone>(queue: &WorkQueue<K>) -> Vec<K> {
-    queue.entries.iter().filter(|(_, entry)| entry.failures > 0).map(|(_, entry)| entry.key.clone()).collect()
+    let entry = |slot: u32| &queue.entries[slot as usize];
+    let mut slots = Vec::from_iter(queue.table.iter().copied().filter(|slot| entry(*slot).failures > 0));
+    // The table's order depends on its seed.
+    slots.sort_unstable();
+    slots.into_iter().map(|slot| entry(slot).key.clone()).collect()
 }
 
 impl<K> WorkQueue<K> {
@@ -106,6 +116,21 @@ mod tests {
         assert_eq!(failing_keys(&queue), ["broken"]);
         end_flush(&mut queue, flush);
         assert!(!has_complete_flush(&queue));
+    }
+
+    #[test]
+    fn flush_visits_no_more_slots_after_a_burst_than_before() {
+        let mut queue = WorkQueue::new(QueueConfig::new(7));
+        for key in 0..10_000 {
+            queue.add(Time::ZERO, key);
+        }
+        while queue.len() > 1 {
+            let (_, ticket) = queue.get(Time::ZERO).unwrap();
+            queue.done(Time::ZERO, ticket);
+        }
+        let flush = begin_flush(&mut queue);
+        assert!(queue.table.capacity() < 16 && !is_flushed(&queue, &flush));
+        queue.check();
     }
 
     proptest! {

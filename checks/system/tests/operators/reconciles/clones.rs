@@ -87,3 +87,37 @@ fn child_that_is_read_and_applied_again_is_no_clone() {
     assert_eq!(site.cluster.wait_idle(start(&site).factory()).unwrap().problems, [""; 0]);
     assert_eq!(site.get("secrets", "source"), child);
 }
+
+/// The source has no owner and no finalizer, and each combination of the keys.
+#[test]
+fn clone_lacks_the_keys_by_which_a_deployer_tracks_its_source() {
+    let keys = [
+        ("annotations", "kubectl.kubernetes.io/last-applied-configuration", r#"{"data":{"removed":"YQ=="}}"#),
+        ("annotations", "argocd.argoproj.io/tracking-id", "app:/Secret:default/source"),
+        ("labels", "applyset.kubernetes.io/part-of", "set"),
+    ];
+    let site = Site::simulated();
+    site.create_secret("source");
+    let running = start(&site);
+    for chosen in 1..1 << keys.len() {
+        let mut metadata = json!({"labels": {"team": (chosen % 2 == 0).then_some("a")}, "annotations": {"note": "b"}});
+        for (bit, (map, name, value)) in keys.into_iter().enumerate() {
+            metadata[map][name] = json!((chosen >> bit & 1 == 1).then_some(value));
+        }
+        site.cluster.patch("secrets", &site.key("source"), &json!({"metadata": metadata})).unwrap();
+        let name = format!("copy-{chosen}");
+        site.create(&name, json!({"copy": name}));
+        assert_eq!(site.cluster.wait_idle(running.factory()).unwrap().problems, [""; 0]);
+
+        let copy = site.get("secrets", &name)["metadata"].take();
+        assert_eq!(keys.map(|(map, name, _)| copy[map][name].as_str()), [None; 3], "{copy}");
+        assert_eq!(copy["labels"]["team"], metadata["labels"]["team"]);
+        assert_eq!(copy["annotations"]["note"], "b");
+    }
+
+    // The healthy look-alike: the source is the child, and keeps its keys.
+    site.create("db", json!({"copy": "source"}));
+    assert_eq!(site.cluster.wait_idle(running.factory()).unwrap().problems, [""; 0]);
+    let source = site.get("secrets", "source")["metadata"].take();
+    assert!(keys.iter().all(|(map, name, _)| source[map][name].is_string()), "{source}");
+}

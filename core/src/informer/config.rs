@@ -29,6 +29,7 @@ pub struct InformerConfig {
     /// The resource version of the state that the store was [preloaded](crate::store::Store::preload) with.
     pub preloaded: Option<Version>,
     /// Objects come from [`Input::Fed`](super::Input::Fed), and no request is sent.
+    #[doc(hidden)]
     pub fed: bool,
     /// The representations to request: JSON by default, or [`Codec::accept`](crate::decode::Codec::accept) of the codec
     /// that decodes the items. The runtimes set it themselves.

@@ -18,7 +18,7 @@ pub struct HandlerId(pub u64);
 /// An input from the driver to the state machine.
 #[non_exhaustive]
 pub enum Input<'a, T> {
-    /// Starts the informer. Not needed for one that is [fed manually](Self::Fed).
+    /// Starts the informer.
     Start,
     /// Stops the informer permanently. Cancels the request in flight and all resyncs.
     Stop,
@@ -77,6 +77,7 @@ pub enum Input<'a, T> {
     Committed(Receipt<T>),
     /// A manually supplied list or batch of changes. The first must be a list. Do not feed while
     /// [`Informer::is_held_up`](super::Informer::is_held_up) is true. Ignored after a stop.
+    #[doc(hidden)]
     Fed(Fed<T>),
     /// Time passed.
     ///

@@ -227,7 +227,6 @@ impl Webhooks {
     ///
     /// The guard checks only a CRD that has a conversion webhook. Without one, an older server becomes ready, although
     /// its validator refuses every write in a version that it does not know.
-    #[doc(alias = "guard_versions")]
     pub fn without_version_guard(mut self) -> Self {
         self.is_unguarded = true;
         self

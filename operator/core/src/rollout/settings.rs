@@ -143,7 +143,7 @@ impl Rollout {
     /// Sets how many parents may change at once, in each shard. With 0, an administrator releases each one.
     ///
     /// By default a rollout starts with one. Each success adds one, up to a tenth of the parents, and there is only one while a
-    /// parent is failing.
+    /// parent is failing. The spare slot, which [`Rollout`] describes, is beyond this limit.
     #[doc(alias = "maxUnavailable", alias = "slots")]
     pub fn max_parents(mut self, count: usize) -> Self {
         self.max_parents = Some(count);

@@ -5,7 +5,7 @@ other_version=(ignored_tests --skip ::slow_ --skip live:: --skip compare::)
 long 1.30 optional "Kubernetes 1.30" on_kubernetes 1.30 "${other_version[@]}" --skip servers_shard_selector --skip immutable_table \
     --skip cel::real --skip duplicates::real
 long 1.30 optional "webhooks on 1.30" on_kubernetes 1.30 real_server_webhooks
-for version in v1.37.3 v1.38.0-rc.0; do
+for version in v1.37.3 v1.38.0; do
     minor=${version:1:4}
     long "$minor" optional "Kubernetes $minor" on_kubernetes $version "${other_version[@]}"
     long "$minor" optional "webhooks on $minor" on_kubernetes $version real_server_webhooks

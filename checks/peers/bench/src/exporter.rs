@@ -157,7 +157,7 @@ impl Programs {
         for Stream { row, share, at_once, per_second } in STREAMS {
             let count = objects * share / 100;
             let before = cpu_seconds(&exporters)?;
-            let mut arguments = vec!["restart".into(), cluster.etcd_url()?];
+            let mut arguments = vec!["restart".into(), cluster.etcd_url()?, "large".into()];
             arguments.extend([objects, updated, count, round, at_once, per_second].map(|number| number.to_string()));
             updated += once::<usize>(&self.pods, &arguments)?;
             let after = settle(&exporters, objects, earlier_restarts + updated)?;
@@ -184,7 +184,7 @@ impl Programs {
         for turnover in 1..=TURNOVERS {
             eprintln!("turnover {turnover} of {TURNOVERS}");
             let restarts = rounds + turnover;
-            let mut arguments = vec!["restart".into(), cluster.etcd_url()?];
+            let mut arguments = vec!["restart".into(), cluster.etcd_url()?, "large".into()];
             arguments
                 .extend([PODS, first, PODS, restarts, at_once, TURNOVER_PER_SECOND].map(|number| number.to_string()));
             once::<usize>(&self.pods, &arguments)?;

@@ -1,5 +1,5 @@
 //! `checks/peers/run real-large`: our storage forms on a real kube-apiserver, beside the peers on their defaults. It measures
-//! the first sync, and then the memory after every Pod has changed. The Pods are the large ones of
+//! the first sync, and then the memory after every object has changed. The objects are from
 //! `checks/peers/client-go/cmd/pods`.
 
 mod side;
@@ -19,6 +19,10 @@ use std::path::PathBuf;
 
 /// The environment variable that tells a side which form to use.
 pub const FORM: &str = "PEERS_FORM";
+/// The environment variable that tells a side which objects the cluster has: one of [`SHAPES`].
+pub const SHAPE: &str = "PEERS_SHAPE";
+/// Replicated Pods, Pods that each have their own workload, custom resources and Secrets.
+pub const SHAPES: [&str; 4] = ["large", "unique", "custom", "secrets"];
 /// The environment variable with the folder of the real cluster. Empty if there is none.
 pub(crate) const CLUSTER: &str = "PEERS_CLUSTER";
 
@@ -29,6 +33,9 @@ pub fn kubeconfig() -> Option<PathBuf> {
 
 const CLIENT_GO: &str = "client-go";
 const CLIENT_GO_LEAN: &str = "client-go, no managedFields";
+const CLIENT_GO_WORKER: &str = "client-go, with an index and a worker";
+const README: &str = "the README's program";
+const WHOLE_COMPACT: &str = "compact, with managedFields";
 const KUBE: &str = "kube-runtime";
 const POD: &str = "Pod";
 const LEAN: &str = "Pod, no managedFields";
@@ -66,26 +73,32 @@ impl Setup {
     }
 }
 
-const SETUPS: [Setup; 11] = [
+const SETUPS: [Setup; 14] = [
     Setup::new("client-go", CLIENT_GO, Library::ClientGo, "defaults"),
     Setup::new("client-go-lean", CLIENT_GO_LEAN, Library::ClientGo, "lean"),
+    Setup::new("client-go-worker", CLIENT_GO_WORKER, Library::ClientGo, "worker"),
     Setup::new("kube-runtime", KUBE, Library::Kube, "defaults"),
     Setup::new("pod", POD, Library::Ours, "pod"),
     Setup::new("lean", LEAN, Library::Ours, "lean"),
     Setup::new("threads", THREADS, Library::Ours, "threads"),
     Setup { variables: &[("MALLOC_ARENA_MAX", "1")], ..Setup::new("one-arena", ONE_ARENA, Library::Ours, "lean") },
     Setup::new("older", OLDER, Library::Ours, "older"),
+    Setup::new("readme", README, Library::Ours, "readme"),
+    Setup::new("whole-compact", WHOLE_COMPACT, Library::Ours, "whole-compact"),
     Setup::new("compact", COMPACT, Library::Ours, "compact"),
     Setup::new("indexed", INDEXED, Library::Ours, "indexed"),
     Setup::new("projection", PROJECTION, Library::Ours, "projection"),
 ];
 
+/// The sides that can cache other objects than Pods.
+const SIDES_OF_ANY_KIND: [&str; 4] = [CLIENT_GO, CLIENT_GO_WORKER, README, WHOLE_COMPACT];
+
 const ROWS: [Row; 11] = [
     Row { name: "sync, wall time", unit: "s" },
-    Row { name: "sync, client CPU", unit: "µs per Pod" },
+    Row { name: "sync, client CPU", unit: "µs per object" },
     Row { name: "sync, peak RSS", unit: "MiB" },
     Row { name: "sync, server CPU", unit: "s" },
-    Row { name: "get and read one Pod", unit: "µs" },
+    Row { name: "get and read one object", unit: "µs" },
     Row { name: "RSS after the sync", unit: "MiB" },
     Row { name: "RSS after one turnover", unit: "MiB" },
     Row { name: "RSS after two turnovers", unit: "MiB" },
@@ -112,23 +125,34 @@ const MAX_GROWTH: f64 = 1.25;
 #[derive(Debug)]
 pub struct Options {
     is_quick: bool,
+    objects: usize,
+    shape: &'static str,
     setups: Vec<Setup>,
 }
 
 impl Options {
-    /// Parses `[--quick] [--only SIDE,...]`.
+    /// Parses `[--quick] [--objects N] [--shape SHAPE] [--only SIDE,...]`.
     ///
     /// # Errors
     ///
-    /// For any other argument, and for an unknown side.
+    /// For any other argument, and for an unknown side or shape.
     pub fn parse(args: &[&str]) -> Result<Self, String> {
         let others = Vec::from_iter(args.iter().copied().filter(|arg| *arg != "--quick"));
-        let setups = match others[..] {
-            [] => SETUPS.into(),
-            ["--only", ids] => options::select("side", ids, &SETUPS.map(|setup| (setup.id, setup)))?,
-            _ => return Err(format!("unknown options {others:?}")),
-        };
-        Ok(Options { is_quick: args.contains(&"--quick"), setups })
+        let is_quick = args.contains(&"--quick");
+        let objects = if is_quick { 4_000 } else { 20_000 };
+        let mut parsed = Options { is_quick, objects, shape: SHAPES[0], setups: SETUPS.into() };
+        for [name, value] in options::pairs(&others)? {
+            match name {
+                "--only" => parsed.setups = options::select("side", value, &SETUPS.map(|setup| (setup.id, setup)))?,
+                "--objects" => parsed.objects = options::positive(name, value)?,
+                "--shape" => parsed.shape = options::select("shape", value, &SHAPES.map(|shape| (shape, shape)))?[0],
+                _ => return Err(format!("unknown option {name}")),
+            }
+        }
+        if matches!(parsed.shape, "custom" | "secrets") {
+            parsed.setups.retain(|setup| SIDES_OF_ANY_KIND.contains(&setup.name));
+        }
+        Ok(parsed)
     }
 
     fn has_side(&self, name: &str) -> bool {
@@ -160,9 +184,10 @@ pub fn build(options: &Options) -> Result<Programs, Unbuilt> {
             Library::Kube => &kube,
             Library::Ours => &ours,
         };
-        columns.push(Column::new(setup, build::private_copy(file, setup.id)?));
+        columns.push(Column::new(setup, options.shape, build::private_copy(file, setup.id)?));
     }
-    let first_client = Column::new(Setup::new("first", "the first client", Library::Ours, "projection"), ours);
+    let first_client = Setup::new("first", "the first client", Library::Ours, "whole-compact");
+    let first_client = Column::new(first_client, options.shape, ours);
     let name = "the Pod generator";
     Ok(Programs { columns, first_client, pods: Program { name, file: build::go(name, "client-go", "./cmd/pods")? } })
 }
@@ -174,8 +199,9 @@ impl Programs {
     ///
     /// If the server or a side fails, or a side misses an update.
     pub fn measure(mut self, options: &Options) -> Result<Report, String> {
-        let (objects, rounds) = if options.is_quick { (4_000, 1) } else { (20_000, 3) };
-        let (cluster, size) = Cluster::start(&self.pods.file, objects, "large")?;
+        let Options { objects, shape, .. } = *options;
+        let rounds = if options.is_quick { 1 } else { 3 };
+        let (cluster, size) = Cluster::start(&self.pods.file, objects, shape)?;
         let task = Task { server: cluster.address()?, objects };
         self.first_client.sync(&task, &cluster)?;
         for round in 1..=rounds {
@@ -185,9 +211,11 @@ impl Programs {
                 column.sync(&task, &cluster)?;
             }
         }
-        turnovers::measure(&mut self.columns, &task, &cluster, &self.pods)?;
+        turnovers::measure(&mut self.columns, &task, &cluster, &self.pods, shape)?;
         Ok(Report {
-            title: format!("real-large: {objects} Pods of {size}, {rounds} rounds of the sync and one of turnovers"),
+            title: format!(
+                "real-large: {objects} objects ({shape}) of {size}, {rounds} syncs and one round of turnovers"
+            ),
             rows: ROWS.into(),
             sides: self.columns.into_iter().map(|column| column.side).collect(),
             bounds: bounds(options),
@@ -206,8 +234,9 @@ fn bounds(options: &Options) -> Vec<Bound> {
         (INDEXED, CLIENT_GO, PEAK, 0.15),
         (INDEXED, COMPACT, READ, 0.15),
     ];
+    let limits = if options.shape == SHAPES[0] { &limits[..] } else { &[] };
     let mut bounds = Vec::new();
-    for (side, by, row, limit) in limits {
+    for &(side, by, row, limit) in limits {
         if options.has_side(side) && options.has_side(by) {
             bounds.push(Bound::new(ROWS[row].name, (side, row), (by, row), AtMost(limit)));
         }
@@ -226,16 +255,18 @@ fn bounds(options: &Options) -> Vec<Bound> {
 struct Column {
     program: Program,
     setup: Setup,
+    shape: &'static str,
     side: Side,
 }
 
 impl Column {
-    fn new(setup: Setup, file: PathBuf) -> Self {
-        Column { program: Program { name: setup.name, file }, setup, side: Side::new(setup.name, ROWS.len()) }
+    fn new(setup: Setup, shape: &'static str, file: PathBuf) -> Self {
+        Column { program: Program { name: setup.name, file }, setup, shape, side: Side::new(setup.name, ROWS.len()) }
     }
 
     fn environment<'a>(&self, cluster: &'a Cluster) -> Vec<(&'static str, &'a OsStr)> {
         let mut environment = vec![(FORM, OsStr::new(self.setup.form)), (CLUSTER, cluster.dir.as_os_str())];
+        environment.push((SHAPE, OsStr::new(self.shape)));
         environment.extend(self.setup.variables.iter().map(|&(name, value)| (name, OsStr::new(value))));
         environment
     }
@@ -265,7 +296,7 @@ mod tests {
     #[test]
     fn only_selects_sides_and_the_bounds_among_them() {
         let all = Options::parse(&[]).unwrap();
-        assert_eq!((all.is_quick, all.setups.len(), bounds(&all).len()), (false, 11, 8));
+        assert_eq!((all.is_quick, all.setups.len(), bounds(&all).len()), (false, 14, 8));
 
         let some = Options::parse(&["--only", "threads,pod,kube-runtime", "--quick"]).unwrap();
         assert!(some.is_quick);
@@ -276,6 +307,7 @@ mod tests {
     #[test]
     fn unknown_side_or_option_is_refused() {
         assert_eq!(Options::parse(&["--only", "lean,fat"]).unwrap_err(), r#"unknown side "fat""#);
-        assert_eq!(Options::parse(&["--only"]).unwrap_err(), r#"unknown options ["--only"]"#);
+        assert_eq!(Options::parse(&["--only"]).unwrap_err(), "expected an option and its value, found only --only");
+        assert_eq!(Options::parse(&["--shape", "round"]).unwrap_err(), r#"unknown shape "round""#);
     }
 }

@@ -10,8 +10,7 @@ use informer_peers::{
 use std::process::ExitCode;
 
 const USAGE: &str =
-    "usage: checks/peers/run real-large [--quick] [--only client-go,client-go-lean,kube-runtime,pod,lean,threads,
-                                              one-arena,older,compact,indexed,projection]
+    "usage: checks/peers/run real-large [--quick] [--objects N] [--shape large|unique|custom|secrets] [--only SIDE,...]
        checks/peers/run crowd|join|many [--quick]
        checks/peers/run cache|link|webhook
        checks/peers/run exporter|static [--rounds N]

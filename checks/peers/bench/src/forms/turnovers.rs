@@ -21,7 +21,13 @@ const MAX_LAG: Duration = Duration::from_secs(120);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Runs the turnovers once, and records their rows. `pods` is the Pod generator.
-pub(super) fn measure(columns: &mut [Column], task: &Task, cluster: &Cluster, pods: &Program) -> Result<(), String> {
+pub(super) fn measure(
+    columns: &mut [Column],
+    task: &Task,
+    cluster: &Cluster,
+    pods: &Program,
+    shape: &str,
+) -> Result<(), String> {
     let mut followers = Vec::new();
     for column in shuffled(columns) {
         eprintln!("before the turnovers: {}", column.side.name);
@@ -32,7 +38,7 @@ pub(super) fn measure(columns: &mut [Column], task: &Task, cluster: &Cluster, po
     let mut updates = 0;
     for (turnover, row) in (1..).zip(AFTER_TURNOVER) {
         let began = Instant::now();
-        updates += change_every_pod(pods, cluster, task.objects, turnover)?;
+        updates += change_every_pod(pods, shape, cluster, task.objects, turnover)?;
         eprintln!("turnover {turnover} of {}: written in {:.0?}", AFTER_TURNOVER.len(), began.elapsed());
         for follower in &mut followers {
             wait_for_updates(&mut follower.process, updates)?;
@@ -76,10 +82,16 @@ impl<'a> Follower<'a> {
 }
 
 /// Sets the restarts of every Pod to `turnover`, one Pod at a time. Returns the number of updates.
-fn change_every_pod(pods: &Program, cluster: &Cluster, objects: usize, turnover: usize) -> Result<usize, String> {
+fn change_every_pod(
+    pods: &Program,
+    shape: &str,
+    cluster: &Cluster,
+    objects: usize,
+    turnover: usize,
+) -> Result<usize, String> {
     let first = 0;
     let at_once = 1;
-    let mut arguments = vec!["restart".into(), cluster.etcd_url()?];
+    let mut arguments = vec!["restart".into(), cluster.etcd_url()?, shape.into()];
     arguments.extend([objects, first, objects, turnover, at_once, UPDATES_PER_SECOND].map(|number| number.to_string()));
     once(pods, &arguments)
 }

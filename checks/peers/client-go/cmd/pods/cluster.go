@@ -27,13 +27,19 @@ var replicas = []int{1, 1, 2, 2, 3, 3, 5, 8, 15, 30, 70, 220}
 const templateIP = "0.0.0.0"
 
 // cluster holds the workload template of each Pod. The same size always gives the same Pods.
-type cluster struct{ templates []*corev1.Pod }
+type cluster struct {
+	shape     shape
+	templates []*corev1.Pod
+}
 
-func newCluster(size int, large bool) *cluster {
-	c, r := &cluster{}, seeded(-1)
+func newCluster(size int, shape shape) *cluster {
+	c, r := &cluster{shape: shape}, seeded(-1)
 	for c.size() < size {
 		count := min(replicas[r.IntN(len(replicas))], size-c.size())
-		c.templates = append(c.templates, slices.Repeat([]*corev1.Pod{workload(r, large)}, count)...)
+		if shape == unique {
+			count = 1
+		}
+		c.templates = append(c.templates, slices.Repeat([]*corev1.Pod{workload(r, shape != small)}, count)...)
 	}
 	return c
 }

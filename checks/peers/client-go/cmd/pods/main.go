@@ -1,8 +1,9 @@
 // Command pods provides varied Pods for benchmarks, and the objects that route to Pods.
 //
-//	pods load ETCD-URL OBJECTS small|large   writes them into the etcd of checks/peers/apiserver, and prints their mean size
-//	pods restart ETCD-URL OBJECTS FIRST COUNT RESTARTS AT-ONCE PER-SECOND
-//	                                         sets the restarts of some of the large Pods there
+//	pods load ETCD-URL OBJECTS SHAPE         writes them into the etcd of checks/peers/apiserver, and prints their mean size;
+//	                                         shapes.go has the shapes
+//	pods restart ETCD-URL SHAPE OBJECTS FIRST COUNT RESTARTS AT-ONCE PER-SECOND
+//	                                         sets the restarts of some of the Pods there
 //	pods routes ETCD-URL SERVICES            writes Services with their Ingresses, EndpointSlices and TLS Secrets there
 //	pods move-endpoints ETCD-URL FIRST COUNT PER-SECOND
 //	                                         changes some of those EndpointSlices, and prints the time of each write
@@ -32,11 +33,12 @@ func main() {
 		side.Print(nil)
 	case len(args) == 5 && args[0] == "review":
 		sendReviews(args[1], args[2], args[3], side.Number(args[4]))
-	case len(args) == 4 && args[0] == "load" && (args[3] == "small" || args[3] == "large"):
-		load(newCluster(side.Number(args[2]), args[3] == "large"), args[1])
-	case len(args) == 8 && args[0] == "restart":
+	case len(args) == 4 && args[0] == "load":
+		load(newCluster(side.Number(args[2]), parseShape(args[3])), args[1])
+	case len(args) == 9 && args[0] == "restart":
 		n := func(at int) int { return side.Number(args[at]) }
-		stream{first: n(3), count: n(4), restarts: n(5), atOnce: n(6), perSecond: n(7)}.write(newCluster(n(2), true), args[1])
+		updates := stream{first: n(4), count: n(5), restarts: n(6), atOnce: n(7), perSecond: n(8)}
+		updates.write(newCluster(n(3), parseShape(args[2])), args[1])
 	case len(args) == 3 && args[0] == "routes":
 		loadRoutes(args[1], side.Number(args[2]))
 		side.Print(nil)
@@ -46,14 +48,17 @@ func main() {
 		revise(args[1], args[2])
 		side.Print(nil)
 	default:
-		log.Fatal("usage: pods load ETCD-URL OBJECTS small|large | pods restart ETCD-URL OBJECTS FIRST COUNT RESTARTS AT-ONCE PER-SECOND | pods routes ETCD-URL SERVICES | pods move-endpoints ETCD-URL FIRST COUNT PER-SECOND | pods revise ETCD-URL KIND | pods certificate FOLDER | pods review ADDRESS FOLDER PATH COUNT")
+		log.Fatal("usage: pods load ETCD-URL OBJECTS SHAPE | pods restart ETCD-URL SHAPE OBJECTS FIRST COUNT RESTARTS AT-ONCE PER-SECOND | pods routes ETCD-URL SERVICES | pods move-endpoints ETCD-URL FIRST COUNT PER-SECOND | pods revise ETCD-URL KIND | pods certificate FOLDER | pods review ADDRESS FOLDER PATH COUNT")
 	}
 }
 
 // load bypasses the API server, through which each Pod would take several slow requests to get its status and field managers.
 func load(c *cluster, etcd string) {
 	const perTransaction = 50
-	var size, managedFields int
+	if c.shape == custom {
+		side.Put(etcd, map[string][]byte{workloadCRDKey: []byte(workloadCRD)})
+	}
+	var size int
 	values := map[string][]byte{}
 	for n := range c.size() {
 		// The last Pod gets a version of its own, because a consistent list waits only for the first Pod of a transaction.
@@ -63,14 +68,12 @@ func load(c *cluster, etcd string) {
 		}
 		pod := c.pod(n, 0)
 		pod.ResourceVersion = ""
-		size += pod.Size()
-		for _, entry := range pod.ManagedFields {
-			managedFields += entry.Size()
-		}
-		values[etcdKey(pod)] = envelope(side.Must(pod.Marshal()))
+		key, value := c.shape.stored(pod, n)
+		size += len(value)
+		values[key] = value
 	}
 	side.Put(etcd, values)
-	fmt.Printf("%d bytes as protobuf, %d of them managedFields\n", size/c.size(), managedFields/c.size())
+	fmt.Printf("%d bytes\n", size/c.size())
 }
 
 // stream is a paced series of updates. Each sets the restarts of a Pod's first container, and one in ten fails the Pod.
@@ -88,7 +91,8 @@ func (s stream) write(c *cluster, etcd string) {
 			if (n+s.restarts)%10 == 0 {
 				pod.Status.Phase = corev1.PodFailed
 			}
-			values[etcdKey(pod)] = envelope(side.Must(pod.Marshal()))
+			key, value := c.shape.stored(pod, n)
+			values[key] = value
 		}
 		<-ticks
 		// The updates of one transaction would share a version, and a watch that resumes among them would miss some.
@@ -97,12 +101,6 @@ func (s stream) write(c *cluster, etcd string) {
 		}
 	}
 	side.Print(s.count)
-}
-
-func etcdKey(pod *corev1.Pod) string { return "/registry/pods/" + pod.Namespace + "/" + pod.Name }
-
-func envelope(pod []byte) []byte {
-	return envelopeOf(runtime.TypeMeta{APIVersion: "v1", Kind: "Pod"}, pod)
 }
 
 func envelopeOf(kind runtime.TypeMeta, object []byte) []byte {

@@ -43,7 +43,7 @@ type review struct {
 
 // sendReviews uses HTTP/1.1, as kube-apiserver does for a Service. It prints the 99th percentile of the latency, in ms.
 func sendReviews(address, folder, path string, count int) {
-	pods := newCluster(differentReviews, true)
+	pods := newCluster(differentReviews, large)
 	reviews := make([]review, differentReviews)
 	for n := range reviews {
 		if path == "validate" {

@@ -1,5 +1,5 @@
-// Command real is client-go's side of `checks/peers/run real-large`: a typed shared informer of Pods with one handler.
-// It drops managedFields if PEERS_FORM is "lean" (checks/peers/bench/src/forms.rs).
+// Command real is client-go's side of `checks/peers/run real-large`: a typed shared informer with one handler.
+// It drops managedFields if PEERS_FORM is "lean", and has an index and a worker if that is "worker" (checks/peers/bench/src/forms.rs).
 //
 // It takes HOST:PORT OBJECTS, and prints one line of JSON (checks/peers/bench/src/side.rs). It then responds to each line on
 // standard input with the number of updates so far (checks/peers/bench/src/forms/side.rs).
@@ -12,9 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
-	"k8s.io/client-go/informers"
-	"k8s.io/client-go/kubernetes"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
 
@@ -45,8 +43,15 @@ func config(server string) *rest.Config {
 }
 
 func dropManagedFields(object any) (any, error) {
-	object.(*corev1.Pod).ManagedFields = nil
+	object.(metav1.Object).SetManagedFields(nil)
 	return object, nil
+}
+
+func addHandler(informer cache.SharedIndexInformer, events *atomic.Int64) {
+	side.Must(informer.AddEventHandler(cache.ResourceEventHandlerFuncs{
+		AddFunc:    func(any) { events.Add(1) },
+		UpdateFunc: func(_, _ any) { events.Add(1) },
+	}))
 }
 
 func main() {
@@ -57,41 +62,34 @@ func main() {
 
 	var result outcome
 	m := side.Start()
-	client, err := kubernetes.NewForConfig(config(server))
-	if err != nil {
-		log.Fatalf("client: %v", err)
-	}
-	pods := informers.NewSharedInformerFactory(client, 0).Core().V1().Pods().Informer()
-	if os.Getenv("PEERS_FORM") == "lean" {
-		if err := pods.SetTransform(dropManagedFields); err != nil {
-			log.Fatalf("transform: %v", err)
-		}
-	}
-	var updates atomic.Int64
-	handler, err := pods.AddEventHandler(cache.ResourceEventHandlerFuncs{
-		AddFunc:    func(object any) { _ = object.(*corev1.Pod) },
-		UpdateFunc: func(_, _ any) { updates.Add(1) },
-	})
-	if err != nil {
-		log.Fatalf("handler: %v", err)
+	informer := newInformer(config(server), os.Getenv("PEERS_SHAPE"))
+	var events atomic.Int64
+	switch os.Getenv("PEERS_FORM") {
+	case "worker":
+		addWorker(informer, &events)
+	case "lean":
+		side.Must(0, informer.SetTransform(dropManagedFields))
+		addHandler(informer, &events)
+	default:
+		addHandler(informer, &events)
 	}
 	stop := make(chan struct{})
-	go pods.Run(stop)
+	go informer.Run(stop)
 	// WaitForCacheSync polls every 100 ms, which would count against client-go.
-	for !handler.HasSynced() {
+	for !informer.HasSynced() || events.Load() < int64(objects) {
 		if m.Wall() > side.Patience {
 			log.Fatal("no sync")
 		}
 		time.Sleep(5 * time.Millisecond)
 	}
 	result.Sync = done(m, objects)
-	if count := len(pods.GetStore().ListKeys()); count != objects {
+	if count := len(informer.GetStore().ListKeys()); count != objects {
 		log.Fatalf("%d objects in the store, not %d", count, objects)
 	}
 	time.Sleep(side.Rest)
 	result.Memory = side.MemoryNow()
 	side.Print(result)
 	for requests := bufio.NewScanner(os.Stdin); requests.Scan(); {
-		side.Print(updates.Load())
+		side.Print(events.Load() - int64(objects))
 	}
 }

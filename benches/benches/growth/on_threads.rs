@@ -18,6 +18,7 @@ macro_rules! wait {
 pub(crate) mod cases;
 
 use crate::measure::{Counter, TIMEOUT};
+use adapter::handlers::Registration;
 use adapter::queues::WorkQueue;
 use std::thread;
 
@@ -40,4 +41,8 @@ fn spawn_worker(queue: &WorkQueue<usize>) -> Counter {
 
 fn flush(queue: &WorkQueue<usize>) {
     queue.flushed(TIMEOUT).unwrap();
+}
+
+fn flush_handler(registration: &Registration) {
+    registration.flushed(TIMEOUT).unwrap();
 }

@@ -18,6 +18,7 @@ macro_rules! wait {
 pub(crate) mod cases;
 
 use crate::measure::Counter;
+use adapter::handlers::Registration;
 use adapter::queues::WorkQueue;
 
 fn block_on<T>(call: impl Future<Output = T>) -> T {
@@ -36,4 +37,8 @@ fn spawn_worker(queue: &WorkQueue<usize>) -> Counter {
 
 fn flush(queue: &WorkQueue<usize>) {
     block_on(queue.flushed_async()).unwrap();
+}
+
+fn flush_handler(registration: &Registration) {
+    block_on(registration.flushed_async()).unwrap();
 }

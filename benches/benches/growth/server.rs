@@ -27,6 +27,7 @@ enum Command {
     Put { kind: String, count: usize, template: String },
     PutAndRestart { widget: String },
     Count { kind: String, containing: String },
+    RegisterKinds { count: usize },
 }
 
 impl Server {
@@ -45,6 +46,11 @@ impl Server {
     /// Writes a Widget, and restarts before the watches have sent it. So only a new list can deliver it.
     pub(crate) fn put_and_restart(&mut self, widget: &Value) {
         self.send(&Command::PutAndRestart { widget: widget.to_string() });
+    }
+
+    /// Serves `count` more kinds, each in a group of its own that ends in `.example.org`.
+    pub(crate) fn register_kinds(&mut self, count: usize) {
+        self.send(&Command::RegisterKinds { count });
     }
 
     /// The number of objects of a kind whose JSON contains a string.
@@ -101,6 +107,13 @@ fn carry_out(server: &mut informer_sim::Server, command: Command) -> usize {
             server.put(&WIDGETS, &widget).unwrap();
             server.restart();
             1
+        }
+        Command::RegisterKinds { count } => {
+            for number in 0..count {
+                let resource = Resource::dynamic(&format!("g{number}.example.org"), "v1", "things", "Thing", true);
+                server.register(resource, Options { custom: true, status_subresource: false });
+            }
+            count
         }
         Command::Count { kind, containing } => {
             server.list(&resource_of(kind)).iter().filter(|object| object.json().contains(&containing)).count()

@@ -8,6 +8,7 @@ pub(super) const CASES: &[Case] = &[
     Case { name: "handler/one", unit: "event", size: 2_000, run: |size| deliver(size, 1) },
     Case { name: "handler/many", unit: "delivery", size: 10, run: |handlers| deliver(1_000, handlers) },
     Case { name: "handler/added-after-sync", unit: "object", size: 2_000, run: added_after_sync },
+    Case { name: "handler/flushed", unit: "flush", size: 2_000, run: flushed },
     Case { name: "handler/slow-growing-ring", unit: "event", size: 2_000, run: |size| slow(size, Overflow::default()) },
     Case { name: "handler/slow-coalescing", unit: "event", size: 2_000, run: coalescing },
 ];
@@ -32,6 +33,26 @@ fn added_after_sync(size: usize) -> Cost {
         fed.widgets.handle(move |_| counter.add());
         events.wait_for(size);
     })
+}
+
+/// Each flush waits for one change.
+fn flushed(size: usize) -> Cost {
+    const FLUSHES: usize = 200;
+    let fed = Fed::new(size);
+    let events = Counter::default();
+    let counter = events.clone();
+    let registration = fed.widgets.handle(move |_| counter.add());
+    flush_handler(&registration);
+
+    let changes = fed.changes(FLUSHES);
+    let cost = time(FLUSHES, || {
+        for change in changes {
+            fed.apply(vec![change]);
+            flush_handler(&registration);
+        }
+    });
+    assert_eq!(events.get(), size + FLUSHES);
+    cost
 }
 
 /// The handler is stuck in its first update until all changes wait in its ring.

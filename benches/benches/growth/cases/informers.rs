@@ -7,6 +7,7 @@ use informer_core::listener::Cause;
 pub(super) const CASES: &[Case] = &[
     Case { name: "informer/first-sync", unit: "object", size: 1_000, run: |size| first_sync(size, widget_spec()) },
     Case { name: "informer/first-sync-paged", unit: "object", size: 1_000, run: first_sync_paged },
+    Case { name: "informer/first-sync-compact", unit: "object", size: 1_000, run: first_sync_compact },
     Case { name: "informer/watch", unit: "event", size: 1_000, run: watch },
     Case { name: "informer/relist", unit: "object", size: 1_000, run: relist },
     Case { name: "informer/resync", unit: "object", size: 1_000, run: resync },
@@ -26,6 +27,21 @@ fn first_sync(size: usize, spec: InformerSpec<DynamicObject>) -> Cost {
 
 fn first_sync_paged(size: usize) -> Cost {
     first_sync(size, widget_spec().strategy(ListStrategy::Paged))
+}
+
+/// Each object has an owner of its own, and so its own group for compression.
+fn first_sync_compact(size: usize) -> Cost {
+    let mut server = Server::start();
+    let mut template = widget_template(0);
+    template["metadata"]["ownerReferences"] = json!([{"apiVersion": "v1", "kind": "Node", "name": "n", "uid": "#"}]);
+    server.put("Widget", size, &template);
+    let factory = Factory::new(connect(&server));
+    let widgets = factory.informer_with(InformerSpec::<Compact<DynamicObject>>::of(WIDGETS));
+    let by_name = widgets.index("name", |widget| widget.unpack().metadata().name.clone());
+    let cost = time(size, || sync(&factory));
+    assert_eq!(by_name.values().len(), size);
+    stop(&factory);
+    cost
 }
 
 fn synced(server: &Server, spec: InformerSpec<DynamicObject>) -> (Factory, Informer<DynamicObject>) {

@@ -6,20 +6,22 @@
 //! | `reconcile!(body)` | the future of a reconciler | the body |
 //! | `wait!(call)` | awaits, inside that body | the call |
 //! | `spawn_worker(queue)` | counts the keys in `work_async` | counts the keys in `work` |
-//! | `flush(queue)` | `flushed_async` | `flushed` |
+//! | `flush(queue)`, `flush_handler(registration)` | `flushed_async` | `flushed` |
 
 mod children;
 mod controllers;
 mod fixtures;
 mod handlers;
 mod informers;
+mod kinds;
 mod namespaces;
 mod queues;
 mod reads;
+mod writes;
 
 // The modules import these with `use super::*`.
 use super::adapter::prelude::*;
-use super::{adapter, block_on, flush, spawn_worker};
+use super::{adapter, block_on, flush, flush_handler, spawn_worker};
 use crate::measure::{Case, Cost, Counter, TIMEOUT, time, until};
 use crate::server::{Server, WIDGETS};
 use fixtures::*;
@@ -31,6 +33,8 @@ pub(crate) fn all() -> Vec<Case> {
         reads::CASES,
         handlers::CASES,
         namespaces::CASES,
+        kinds::CASES,
+        writes::CASES,
         queues::CASES,
         controllers::CASES,
         children::CASES,

@@ -9,6 +9,7 @@ pub(super) const CASES: &[Case] = &[
     Case { name: "queue/rate-limited", unit: "key", size: 2_000, run: rate_limited },
     Case { name: "queue/debounced", unit: "key", size: 2_000, run: |size| add_and_work(size, add_debounced) },
     Case { name: "queue/flushed", unit: "key", size: 2_000, run: flushed },
+    Case { name: "queue/flushed-after-burst", unit: "flush", size: 20_000, run: flushed_after_burst },
     Case { name: "queue/enqueue-mapped", unit: "event", size: 2_000, run: enqueue_mapped },
 ];
 
@@ -50,6 +51,24 @@ fn flushed(size: usize) -> Cost {
         let worked = spawn_worker(&queue);
         flush(&queue);
         assert_eq!(worked.get(), size);
+    });
+    queue.shut_down();
+    cost
+}
+
+/// The queue is empty, and once had `size` keys.
+fn flushed_after_burst(size: usize) -> Cost {
+    const FLUSHES: usize = 1_000;
+    let queue = WorkQueue::new();
+    for key in 0..size {
+        queue.add(key);
+    }
+    spawn_worker(&queue).wait_for(size);
+    flush(&queue);
+    let cost = time(FLUSHES, || {
+        for _ in 0..FLUSHES {
+            flush(&queue);
+        }
     });
     queue.shut_down();
     cost

@@ -30,16 +30,16 @@ pub fn begin_flush<K>(queue: &mut WorkQueue<K>) -> FlushId {
     let entries = &queue.entries;
     queue.table.shrink_to(TABLE_HEADROOM * entries.len(), |slot| entries[*slot as usize].hash);
 
-    let mut attempts = BTreeMap::new();
+    let mut attempts = Vec::new();
     for &slot in &queue.table {
         let place = entries[slot as usize].stage.place();
         let has_current = matches!(place, Place::Processing | Place::ProcessingAgain);
         let has_next = matches!(place, Place::Ready | Place::ProcessingAgain) || queue.bursts.due(slot).is_some();
         if has_current || has_next {
-            attempts.insert(slot, u8::from(has_current) + u8::from(has_next));
+            attempts.push((slot, u8::from(has_current) + u8::from(has_next)));
         }
     }
-    FlushId(queue.flushes.insert(Flush(attempts)))
+    FlushId(queue.flushes.insert(Flush(BTreeMap::from_iter(attempts))))
 }
 
 /// True once every attempt of the flush has ended. After the shutdown, that may never happen.

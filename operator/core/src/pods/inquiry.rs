@@ -100,6 +100,11 @@ impl Inquiry {
         self.has_timer
     }
 
+    /// True if the next request was due, and waits for the time that the rate limit has reserved.
+    pub(crate) fn is_postponed(&self) -> bool {
+        self.has_reservation
+    }
+
     /// Forgets the timer as a reconcile ends. If that still polls this workload, it calls [`delay`](Self::delay) again.
     pub(crate) fn unschedule(&mut self) {
         self.has_timer = false;

@@ -28,7 +28,7 @@ use informer_core::time::Duration;
 pub(super) struct Diagnose {
     /// The requests are about the first one.
     unready: VecDeque<Arc<ChildState>>,
-    timer: Timer,
+    timers: Timers,
     state: State,
 }
 
@@ -40,15 +40,33 @@ enum State {
     Warning,
 }
 
-/// Makes the notice for one of the library's own timers.
-pub(super) type Timer = fn(Duration) -> Notice;
+/// Whether the library's own timers start a follow-up or a whole reconcile.
+#[derive(Clone, Copy)]
+pub(super) struct Timers {
+    /// Makes the notice for the next list of Pods, or for withheld progress. By default, reconcilers poll by these.
+    pub(super) regular: fn(Duration) -> Notice,
+    /// Makes the notice for a list that the rate limit has postponed. Its regular timer has fired already.
+    postponed: fn(Duration) -> Notice,
+}
 
-/// Chooses whether the library's timers start a follow-up or a whole reconcile. A reconciler that is not complete may
-/// be waiting for the same Pods, so it has to run.
-pub(super) fn timer_after(machine: &Machine<'_>, conclusion: &Conclusion) -> Timer {
-    let is_complete = matches!(conclusion, Conclusion::Complete(_)) && !machine.run.is_plan();
-    let is_allowed = machine.rules.policy.skips_timer_reconciles && machine.caches.pace().is_some();
-    if is_complete && is_allowed { Notice::FollowUpAfter } else { Notice::RunAfter }
+impl Timers {
+    const RECONCILES: Timers = Timers { regular: Notice::RunAfter, postponed: Notice::RunAfter };
+
+    /// A reconciler that is not complete may be waiting for the same Pods, so every timer runs it.
+    pub(super) fn after(machine: &Machine<'_>, conclusion: &Conclusion) -> Self {
+        let is_complete = matches!(conclusion, Conclusion::Complete(_)) && !machine.run.is_plan();
+        if is_complete && machine.caches.pace().is_some() {
+            Timers::after_complete(machine)
+        } else {
+            Timers::RECONCILES
+        }
+    }
+
+    pub(super) fn after_complete(machine: &Machine<'_>) -> Self {
+        let skips_reconciles = machine.rules.policy.skips_timer_reconciles;
+        let regular = if skips_reconciles { Notice::FollowUpAfter } else { Notice::RunAfter };
+        Timers { regular, postponed: Notice::FollowUpAfter }
+    }
 }
 
 impl Diagnose {
@@ -79,7 +97,7 @@ impl Diagnose {
                 return None;
             }
         }
-        Some(Diagnose { unready, timer: timer_after(machine, conclusion), state: State::Idle })
+        Some(Diagnose { unready, timers: Timers::after(machine, conclusion), state: State::Idle })
     }
 }
 
@@ -95,7 +113,7 @@ impl Procedure for Diagnose {
                     let cause = cause(machine, &child.id);
                     if let Some(cause) = cause.as_ref().filter(|_| is_new) {
                         machine.warn(POD_PROBLEM, cause.clone(), State::Warning)
-                    } else if let Some(list) = due_request(machine, child, self.timer) {
+                    } else if let Some(list) = due_request(machine, child, self.timers) {
                         machine.send(list, State::Listing)
                     } else if cause.is_some() {
                         return Poll::Ready(Ok(cause));
@@ -175,10 +193,11 @@ pub(super) fn is_known(inquiry: &Inquiry, child: &ChildState) -> bool {
     matches!(&child.content, ChildContent::Cached(cached) if inquiry.is_about(Some(cached.identity().1.as_str())))
 }
 
-/// The list to send now. If that has to wait, it sets the `timer`.
-pub(super) fn due_request(machine: &mut Machine<'_>, child: &ChildState, timer: Timer) -> Option<Request> {
+/// The list to send now. If that has to wait, it sets one of the `timers`.
+pub(super) fn due_request(machine: &mut Machine<'_>, child: &ChildState, timers: Timers) -> Option<Request> {
     let inquiry = inquiry(machine.memory, &child.id);
     if let Some(delay) = inquiry.delay(machine.clocks.now, machine.caches.pace()?) {
+        let timer = if inquiry.is_postponed() { timers.postponed } else { timers.regular };
         machine.notify(timer(delay));
         return None;
     }

@@ -8,8 +8,7 @@
 //! It never reports a cause, because a cause may quote a Secret's value, which only a reconcile can redact.
 
 use super::caches::{Cached, ChildRef, ChildState};
-use super::diagnose::{due_request, inquiry, is_known, read_list};
-use super::io::Notice;
+use super::diagnose::{Timers, due_request, inquiry, is_known, read_list};
 use super::machine::{Machine, Procedure, StepResult};
 use super::status::WriteStatus;
 use crate::status::{ProgressDelay, StatusReport};
@@ -17,7 +16,8 @@ use alloc::vec::Vec;
 use core::task::{Poll, ready};
 use informer_core::time::Duration;
 
-/// The run that a [`Notice::FollowUpAfter`] has asked for. It sets the timers again that are not due.
+/// The run that a [`FollowUpAfter`](super::Notice::FollowUpAfter) has asked for. It sets the timers again that are not
+/// due.
 pub struct FollowUp<'a> {
     cached: &'a dyn Cached,
     /// The requests are about the last one.
@@ -45,13 +45,14 @@ impl<'a> FollowUp<'a> {
     }
 
     fn next(&mut self, machine: &mut Machine<'_>) -> State {
+        let timers = Timers::after_complete(machine);
         while let Some(id) = self.workloads.last() {
             let inquiry = inquiry(machine.memory, id);
             let child = machine.caches.cached_child(id);
             let Some(child) = child.filter(|child| is_known(inquiry, child) && !inquiry.has_news()) else {
                 return State::NeedsReconcile;
             };
-            if let Some(list) = due_request(machine, &child, Notice::FollowUpAfter) {
+            if let Some(list) = due_request(machine, &child, timers) {
                 return machine.send(list, State::Listing(child));
             }
             self.workloads.pop();
@@ -60,7 +61,7 @@ impl<'a> FollowUp<'a> {
             None => State::Done,
             Some(Duration::ZERO) => self.write_progress(machine).unwrap_or(State::NeedsReconcile),
             Some(left) => {
-                machine.notify(Notice::FollowUpAfter(left));
+                machine.notify((timers.regular)(left));
                 State::Done
             }
         }

@@ -5,8 +5,8 @@
 //!        └─► cleanup ────► Prune (delete_children) ─────────────┘      └─► remove the finalizer
 //! ```
 //!
-//! If the [`Policy`] allows it, the library's own timers start a [`FollowUp`] instead, which calls none of the user's
-//! functions. Nor does the [`Sweep`] of a parent that is gone.
+//! Some of the library's own timers, or all if the [`Policy`] allows it, start a [`FollowUp`] instead, which calls none
+//! of the user's functions. Nor does the [`Sweep`] of a parent that is gone.
 //!
 //! The state has three lifetimes. [`ParentMemory`] lasts from one reconcile to the next, [`Reconcile`] lasts for one,
 //! and each [`Procedure`] in the diagram lasts for one call. A [`Machine`] joins them for one step, which ends with a

@@ -2,7 +2,7 @@
 
 use super::caches::Cached;
 use super::data_report::DataReport;
-use super::diagnose::timer_after;
+use super::diagnose::Timers;
 use super::machine::Machine;
 use super::ready::{Details, ReadyFacts};
 use super::rollout_reports::report_blockers;
@@ -58,7 +58,7 @@ fn withhold_progress(machine: &mut Machine<'_>, cached: &dyn Cached, conclusion:
     }
     let parent = || cached.masked(ProgressDelay::FIELDS).unwrap_or_default();
     if let Some(left) = progress.withhold(machine.clocks.now, parent, machine.rules.ready_type(), ready) {
-        let timer = timer_after(machine, conclusion);
+        let timer = Timers::after(machine, conclusion).regular;
         machine.notify(timer(left));
     }
 }

@@ -29,7 +29,7 @@ pub struct Policy {
     pub data_kinds: Vec<Resource>,
     /// The reconciler goes on after each failed apply, so what it has not stated in other namespaces is unwanted.
     pub prunes_other_namespaces: bool,
-    /// After a complete reconcile, the library's own timers start a [`FollowUp`](super::FollowUp).
+    /// After a complete reconcile, all of the library's own timers start a [`FollowUp`](super::FollowUp).
     pub skips_timer_reconciles: bool,
     /// The finalizer that the cleanup belongs to.
     pub finalizer: Option<String>,

@@ -1,4 +1,4 @@
-//! Particular histories of one parent without a rollout.
+//! Particular histories without a rollout, most of them of one parent.
 
 use super::app::{Spec, Token, ZONES};
 use super::incidents::Incident::*;
@@ -122,4 +122,22 @@ fn looking_at_pods_that_do_not_start_needs_no_reconciler() {
     world.tenants[0].mishaps = Some((Mishap::Fails, 1));
     assert!(world.requests_in(HOUR) > 0);
     assert!(world.tenants[0].mishaps.is_some());
+}
+
+#[test]
+fn list_of_pods_calls_the_reconciler_once_by_default_even_if_the_rate_limit_postpones_it() {
+    const PARENTS: usize = 10;
+    let setup = Setup { parents: PARENTS, diagnoses: true, skips_timer_reconciles: false, ..setup(Spec::default()) };
+    let mut world = World::new(0, setup);
+    for parent in 0..PARENTS {
+        world.happen(WrongEdit(Flaw::NeverReady), parent);
+    }
+    world.run_for(9);
+
+    // The first lists are all due after 10 s, and the rate limit spreads them over 2 s. The next ones follow 5 s later.
+    for round in 1..=2 {
+        world.reconciles = 0;
+        assert_eq!(world.requests_in(5), PARENTS, "round {round}");
+        assert_eq!(world.reconciles, PARENTS, "round {round}");
+    }
 }

@@ -174,6 +174,8 @@ pub(super) struct World {
     /// The operator's requests other than Events, and the writes among them.
     pub(super) requests: usize,
     pub(super) writes: usize,
+    /// The runs other than follow-ups and sweeps.
+    pub(super) reconciles: usize,
     /// The server's version after the operator's last request.
     pub(super) acknowledged: u64,
     pub(super) harm: Harm,
@@ -214,6 +216,7 @@ impl World {
             has_left_out_workload: false,
             requests: 0,
             writes: 0,
+            reconciles: 0,
             acknowledged: 0,
             harm: Harm::new(setup.parents),
             deletions: Deletions::default(),
@@ -402,6 +405,7 @@ impl World {
             return self.leader.poll(Task { ticket, run, future });
         }
         run.record(|| "BEGIN reconcile".into());
+        self.reconciles += 1;
         self.leader.echoes.run_started(key);
         let future = Box::pin(Rc::clone(&run).reconcile(self.reconciler(index)));
         self.leader.poll(Task { ticket, run, future });

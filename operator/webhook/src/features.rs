@@ -1,8 +1,8 @@
 //! Describes the items of a list by hashes of their values, and finds the items that share some.
 
+use crate::raw_json::RawJson;
 use informer_core::__private::number::parse_value;
 use serde_json::Value;
-use serde_json::value::RawValue;
 use std::collections::{BTreeSet, HashMap};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
 
@@ -62,7 +62,7 @@ pub(crate) fn nearest_holders<'a>(
 }
 
 /// An item without its `null` members.
-pub(crate) fn parse(item: &RawValue) -> Value {
+pub(crate) fn parse(item: RawJson<'_>) -> Value {
     let mut item: Value = parse_value(item.get()).unwrap_or_default();
     if let Some(members) = item.as_object_mut() {
         members.retain(|_, value| !value.is_null());

@@ -29,6 +29,7 @@ mod path;
 mod pool;
 mod probe;
 mod protocol;
+mod raw_json;
 mod readiness;
 mod review;
 mod round_trips;

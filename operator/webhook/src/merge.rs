@@ -6,16 +6,14 @@
 use crate::pairing::{Source, origins, sources};
 use crate::path::Path;
 use crate::probe::{ListTypes, Probe};
+use crate::raw_json::{Members, RawJson, list_text, object_text};
 use crate::traces::Traces;
 use crate::unknown_fields::{Decoded, EditedList};
 use informer_core::__private::number::parse_value;
-use serde::Deserialize;
-use serde_json::value::{RawValue, to_raw_value};
+use serde_json::value::RawValue;
 use serde_json::{Map, Result, Value};
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet, HashSet};
-
-pub(crate) type Members<'a> = BTreeMap<String, &'a RawValue>;
 
 /// How much of the typed object a merge writes where it would have to guess.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -78,8 +76,9 @@ pub(crate) fn merge(
     let is_faithful = |object: &RawValue| probe.meaning(object) == probe.meaning(after);
     let run = |caution, data_nulls| -> Result<_> {
         let mut merger = Merger { caution, list_types: &list_types, data_nulls, findings: Findings::default() };
+        let [sent, before, after] = [sent, before, after].map(RawJson::of);
         let object = merger.values(&Path::default(), Some(sent), Some(before), after)?;
-        Ok((object, merger.findings))
+        Ok((RawValue::from_string(object)?, merger.findings))
     };
     let attempt = |caution| {
         let (object, findings) = run(caution, BTreeSet::new())?;
@@ -104,22 +103,17 @@ pub(crate) fn merge(
 
 /// The JSON Patch from `sent` to `changed`.
 pub(crate) fn patch(sent: &RawValue, changed: &RawValue) -> Result<json_patch::Patch> {
-    let [sent, changed] = without_equal_members([sent, changed])?;
+    let [sent, changed] = without_equal_members([sent, changed].map(RawJson::of))?;
     Ok(json_patch::diff(&sent, &changed))
 }
 
-/// The members or elements of a value, or none if it has another type.
-pub(crate) fn parts<'a, P: Default + Deserialize<'a>>(value: Option<&'a RawValue>) -> P {
-    value.and_then(|value| serde_json::from_str(value.get()).ok()).unwrap_or_default()
-}
-
-fn is_null(value: &RawValue) -> bool {
+fn is_null(value: RawJson<'_>) -> bool {
     value.get() == "null"
 }
 
 /// A member, unless it is `null`.
-fn member<'a>(members: &Members<'a>, name: &str) -> Option<&'a RawValue> {
-    members.get(name).copied().filter(|value| !is_null(value))
+fn member<'a>(members: &Members<'a>, name: &str) -> Option<RawJson<'a>> {
+    members.get(name).copied().filter(|value| !is_null(*value))
 }
 
 fn changed_names<'a>(before: &'a Members<'_>, after: &'a Members<'_>) -> impl Iterator<Item = &'a String> {
@@ -128,14 +122,14 @@ fn changed_names<'a>(before: &'a Members<'_>, after: &'a Members<'_>) -> impl It
 }
 
 impl<'a> Merger<'a> {
-    /// `None` stands for a missing member.
+    /// Returns the text of the merged value. `None` stands for a missing member.
     fn values(
         &mut self,
         path: &Path,
-        sent: Option<&'a RawValue>,
-        before: Option<&'a RawValue>,
-        after: &'a RawValue,
-    ) -> Result<Box<RawValue>> {
+        sent: Option<RawJson<'a>>,
+        before: Option<RawJson<'a>>,
+        after: RawJson<'a>,
+    ) -> Result<String> {
         self.findings.has_added |= before.is_none();
         let is_default = sent.is_none() && before.is_some();
         let before = before.filter(|_| !is_default || self.caution == Caution::OnlyChanges);
@@ -143,23 +137,19 @@ impl<'a> Merger<'a> {
             Some(b'{') => {
                 self.findings.has_guessed |= is_default;
                 self.findings.written.insert(after.get());
-                self.objects(path, parts(sent), &parts(before), &parts(Some(after)))
+                let [sent, before] = [sent, before].map(|value| value.map(RawJson::members).unwrap_or_default());
+                self.objects(path, sent, &before, &after.members())
             }
             Some(b'[') => {
-                self.lists(path, &parts::<Vec<_>>(sent), &parts::<Vec<_>>(before), &parts::<Vec<_>>(Some(after)))
+                let [sent, before] = [sent, before].map(|value| value.map(RawJson::items).unwrap_or_default());
+                self.lists(path, &sent, &before, &after.items())
             }
-            _ => Ok(after.to_owned()),
+            _ => Ok(after.get().into()),
         }
     }
 
-    fn objects(
-        &mut self,
-        path: &Path,
-        sent: Members<'a>,
-        before: &Members<'a>,
-        after: &Members<'a>,
-    ) -> Result<Box<RawValue>> {
-        let mut merged = BTreeMap::from_iter(sent.iter().map(|(name, value)| (name, Cow::Borrowed(*value))));
+    fn objects(&mut self, path: &Path, sent: Members<'a>, before: &Members<'a>, after: &Members<'a>) -> Result<String> {
+        let mut merged = BTreeMap::from_iter(sent.iter().map(|(name, value)| (name, Cow::Borrowed(value.get()))));
         for name in changed_names(before, after) {
             let path = path.member(name);
             let old = member(before, name);
@@ -177,31 +167,32 @@ impl<'a> Merger<'a> {
             }
             if let Some(&null) = after.get(name) {
                 if self.data_nulls.contains(&path) {
-                    merged.insert(name, Cow::Borrowed(null));
+                    merged.insert(name, Cow::Borrowed(null.get()));
                 } else {
                     self.findings.omitted_nulls.insert(path);
                 }
             }
         }
-        to_raw_value(&merged)
+        object_text(&merged)
     }
 
     fn lists(
         &mut self,
         path: &Path,
-        sent: &[&'a RawValue],
-        before: &[&'a RawValue],
-        after: &[&'a RawValue],
-    ) -> Result<Box<RawValue>> {
+        sent: &[RawJson<'a>],
+        before: &[RawJson<'a>],
+        after: &[RawJson<'a>],
+    ) -> Result<String> {
         let is_ordered = || self.list_types.is_ordered(path);
         let path = &path.items();
         // Appending, the most common change, needs no pairing.
         let unchanged = before.iter().zip(after).take_while(|(old, new)| old.get() == new.get()).count();
         if unchanged == before.len() && unchanged == sent.len() {
-            let added = after[unchanged..].iter().map(|item| self.values(path, None, None, item));
-            return to_raw_value(
-                &sent.iter().map(|&item| Ok(item.to_owned())).chain(added).collect::<Result<Vec<_>>>()?,
-            );
+            let mut merged = Vec::from_iter(sent.iter().map(|item| Cow::Borrowed(item.get())));
+            for &added in &after[unchanged..] {
+                merged.push(self.values(path, None, None, added)?.into());
+            }
+            return Ok(list_text(&merged));
         }
         let sources = sources(before, sent);
         let traces = Traces::new(after, before);
@@ -215,20 +206,20 @@ impl<'a> Merger<'a> {
             |old: usize, source: Source| Decoded { path: path.clone(), sent: sent[source.at], typed: before[old] };
         let mut unused = sources.clone();
         let mut merged = Vec::new();
-        for (item, origin) in after.iter().zip(origins.partners) {
+        for (&item, origin) in after.iter().zip(origins.partners) {
             merged.push(match origin.and_then(|old| Some((old, unused[old].take()?))) {
                 Some((old, source)) if !source.is_certain && self.caution == Caution::WholeItems => {
                     self.findings.fields_at_risk.extend(decoded(old, source).unknown_fields().paths());
-                    self.values(path, None, None, item)?
+                    self.values(path, None, None, item)?.into()
                 }
-                Some((old, source)) if before[old].get() == item.get() => sent[source.at].to_owned(),
-                Some((old, source)) => self.values(path, Some(sent[source.at]), Some(before[old]), item)?,
-                None => self.values(path, None, None, item)?,
+                Some((old, source)) if before[old].get() == item.get() => Cow::Borrowed(sent[source.at].get()),
+                Some((old, source)) => self.values(path, Some(sent[source.at]), Some(before[old]), item)?.into(),
+                None => self.values(path, None, None, item)?.into(),
             });
         }
         let removed = unused.into_iter().enumerate().filter_map(|(old, source)| Some(decoded(old, source?)));
         self.findings.discarded.extend(removed);
-        to_raw_value(&merged)
+        Ok(list_text(&merged))
     }
 }
 
@@ -247,11 +238,11 @@ impl Findings<'_> {
     }
 }
 
-fn without_equal_members(pair: [&RawValue; 2]) -> Result<[Value; 2]> {
+fn without_equal_members(pair: [RawJson<'_>; 2]) -> Result<[Value; 2]> {
     if !pair.iter().all(|value| value.get().starts_with('{')) {
         return Ok([parse_value(pair[0].get())?, parse_value(pair[1].get())?]);
     }
-    let [sent, mut changed] = pair.map(|value| parts::<Members<'_>>(Some(value)));
+    let [sent, mut changed] = pair.map(RawJson::members);
     let mut sent_rest = Map::new();
     let mut changed_rest = Map::new();
     for (name, old) in sent {

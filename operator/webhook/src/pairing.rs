@@ -23,9 +23,9 @@
 //! In this file, `item` is a position in the later list, and `old` one in the earlier list.
 
 use crate::features::{Feature, Features, count, features, nearest_holders, parse};
+use crate::raw_json::RawJson;
 use crate::traces::Traces;
 use serde_json::Value;
-use serde_json::value::RawValue;
 use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet};
 use std::hash::Hash;
@@ -86,9 +86,9 @@ struct Edit {
 }
 
 /// Pairs typed items with those of the request. Decoding drops and adds members, and a set reorders its items.
-pub(crate) fn sources(typed: &[&RawValue], sent: &[&RawValue]) -> Pairing<Source> {
-    let mut items = Vec::from_iter(typed.iter().map(|item| features(&parse(item))));
-    let mut earlier = Vec::from_iter(sent.iter().map(|item| features(&parse(item))));
+pub(crate) fn sources(typed: &[RawJson<'_>], sent: &[RawJson<'_>]) -> Pairing<Source> {
+    let mut items = Vec::from_iter(typed.iter().map(|item| features(&parse(*item))));
+    let mut earlier = Vec::from_iter(sent.iter().map(|item| features(&parse(*item))));
     keep_decoded_values(&mut items, &mut earlier);
 
     let mut pairs = Pairs::of_equal(&items, &earlier);
@@ -130,8 +130,8 @@ fn keep_decoded_values(typed: &mut [Features], sent: &mut [Features]) {
 ///
 /// `is_ordered` is false for a set, whose items can move with any edit.
 pub(crate) fn origins(
-    after: &[&RawValue],
-    before: &[&RawValue],
+    after: &[RawJson<'_>],
+    before: &[RawJson<'_>],
     traces: &Traces,
     is_ordered: impl Fn() -> bool,
 ) -> Pairing<usize> {
@@ -142,8 +142,8 @@ pub(crate) fn origins(
     let anchors = last_unchanged(pairs.partners.iter().copied());
     let old_anchors = last_unchanged((0..before.len()).map(|old| pairs.is_taken[old].then_some(old)));
 
-    let values = Vec::from_iter(after.iter().map(|item| parse(item)));
-    let old_values = Vec::from_iter(before.iter().map(|item| parse(item)));
+    let values = Vec::from_iter(after.iter().map(|item| parse(*item)));
+    let old_values = Vec::from_iter(before.iter().map(|item| parse(*item)));
     let items = Vec::from_iter(values.iter().map(features));
     let earlier = Vec::from_iter(old_values.iter().map(features));
     let in_earlier = count(earlier.iter().flatten());
@@ -396,6 +396,6 @@ fn last_unchanged(positions: impl Iterator<Item = Option<usize>>) -> Vec<Option<
     anchors
 }
 
-fn texts<'a>(list: &[&'a RawValue]) -> Vec<&'a str> {
+fn texts<'a>(list: &[RawJson<'a>]) -> Vec<&'a str> {
     list.iter().map(|item| item.get()).collect()
 }

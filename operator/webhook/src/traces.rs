@@ -13,8 +13,8 @@
 //! ```
 
 use crate::features::{count, hash, nearest_holders, parse};
+use crate::raw_json::RawJson;
 use serde_json::Value;
-use serde_json::value::RawValue;
 use std::collections::{BTreeSet, HashMap, HashSet};
 
 /// What the changed positions of a list have held before and after a mutator.
@@ -46,11 +46,11 @@ struct Trace {
 }
 
 impl Traces {
-    pub(crate) fn new(after: &[&RawValue], before: &[&RawValue]) -> Self {
-        let changed_items = |list: &[&RawValue], other: &[&RawValue]| {
+    pub(crate) fn new(after: &[RawJson<'_>], before: &[RawJson<'_>]) -> Self {
+        let changed_items = |list: &[RawJson<'_>], other: &[RawJson<'_>]| {
             Vec::from_iter((0..list.len().max(other.len())).map(|at| {
                 let changed = list.get(at).filter(|item| other.get(at).is_none_or(|other| other.get() != item.get()));
-                changed.map_or_else(Item::default, |item| Item::of(&parse(item)))
+                changed.map_or_else(Item::default, |item| Item::of(&parse(*item)))
             }))
         };
         let [before, after] = [changed_items(before, after), changed_items(after, before)];

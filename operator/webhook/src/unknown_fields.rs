@@ -3,20 +3,19 @@
 //! A mutator's edit is refused only if an unknown field could end up on the wrong item.
 
 use crate::features::hash;
-use crate::merge::{Members, parts};
 use crate::pairing::{Pairing, Source, sources};
 use crate::path::Path;
+use crate::raw_json::RawJson;
 use crate::traces::Traces;
-use informer_core::__private::number::canonical;
-use serde_json::value::RawValue;
+use informer_core::__private::number::parse_value;
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 /// A part of the request, and what decoding has made of it.
 pub(crate) struct Decoded<'a> {
     pub(crate) path: Path,
-    pub(crate) sent: &'a RawValue,
-    pub(crate) typed: &'a RawValue,
+    pub(crate) sent: RawJson<'a>,
+    pub(crate) typed: RawJson<'a>,
 }
 
 /// The members of a part of the request, at any depth, that its typed value lacks.
@@ -32,9 +31,9 @@ pub(crate) struct UnknownFields {
 pub(crate) struct EditedList<'a> {
     /// The path of the items.
     pub(crate) path: &'a Path,
-    pub(crate) sent: &'a [&'a RawValue],
-    pub(crate) before: &'a [&'a RawValue],
-    pub(crate) after: &'a [&'a RawValue],
+    pub(crate) sent: &'a [RawJson<'a>],
+    pub(crate) before: &'a [RawJson<'a>],
+    pub(crate) after: &'a [RawJson<'a>],
     pub(crate) sources: &'a Pairing<Source>,
     pub(crate) origins: &'a Pairing<usize>,
     pub(crate) traces: &'a Traces,
@@ -79,7 +78,7 @@ impl EditedList<'_> {
 }
 
 /// True if `whole` has the items of `part` in their order, and no other item that equals one of them.
-fn only_adds(part: &[&RawValue], whole: &[&RawValue]) -> bool {
+fn only_adds(part: &[RawJson<'_>], whole: &[RawJson<'_>]) -> bool {
     let part = Vec::from_iter(part.iter().map(|item| item.get()));
     let texts = HashSet::<&str>::from_iter(part.iter().copied());
     whole.iter().map(|item| item.get()).filter(|text| texts.contains(text)).eq(part)
@@ -104,13 +103,13 @@ impl<'a> Decoded<'a> {
     fn children(&self) -> Vec<Decoded<'a>> {
         let mut children = Vec::new();
         if self.typed.get().starts_with('{') {
-            let known: Members<'a> = parts(Some(self.typed));
-            for (name, sent) in parts::<Members<'a>>(Some(self.sent)) {
+            let known = self.typed.members();
+            for (name, sent) in self.sent.members() {
                 children.extend(known.get(&name).map(|&typed| Decoded { path: self.path.member(&name), sent, typed }));
             }
         } else if self.typed.get().starts_with('[') {
-            let sent: Vec<&RawValue> = parts(Some(self.sent));
-            let items: Vec<&RawValue> = parts(Some(self.typed));
+            let sent = self.sent.items();
+            let items = self.typed.items();
             for (&typed, source) in items.iter().zip(sources(&items, &sent).partners) {
                 children.extend(source.map(|source| Decoded { path: self.path.items(), sent: sent[source.at], typed }));
             }
@@ -132,8 +131,8 @@ impl UnknownFields {
 
     fn collect(&mut self, part: &Decoded<'_>) {
         if part.typed.get().starts_with('{') {
-            let known: Members<'_> = parts(Some(part.typed));
-            let sent: Members<'_> = parts(Some(part.sent));
+            let known = part.typed.members();
+            let sent = part.sent.members();
             for (name, member) in sent.into_iter().filter(|(name, _)| !known.contains_key(name)) {
                 let path = part.path.member(&name);
                 match member.get() {
@@ -142,7 +141,7 @@ impl UnknownFields {
                     }
                     // It holds no data, and a type that has the field often leaves it out.
                     "[]" => {}
-                    _ => self.values.entry(path).or_default().push(hash(canonical(parts(Some(member))))),
+                    text => self.values.entry(path).or_default().push(hash(parse_value(text).unwrap_or_default())),
                 }
             }
         }

@@ -1,5 +1,6 @@
 use super::*;
 use serde_json::json;
+use serde_json::value::to_raw_value;
 
 #[test]
 fn only_the_changes_reach_the_object_and_its_patch() {

@@ -1,7 +1,7 @@
 //! Carries a mutator's changes over to the request's JSON, and turns them into a patch.
 //!
 //! A typed object lacks the fields that its type does not know, and has zero values that the request lacks. So only its
-//! difference from before the mutator counts. Members whose text is equal are not parsed.
+//! difference from before the mutator counts. Members and items whose text is equal are not parsed.
 
 use crate::pairing::{Source, origins, sources};
 use crate::path::Path;
@@ -103,7 +103,7 @@ pub(crate) fn merge(
 
 /// The JSON Patch from `sent` to `changed`.
 pub(crate) fn patch(sent: &RawValue, changed: &RawValue) -> Result<json_patch::Patch> {
-    let [sent, changed] = without_equal_members([sent, changed].map(RawJson::of))?;
+    let [sent, changed] = without_equal_parts(RawJson::of(sent), RawJson::of(changed))?;
     Ok(json_patch::diff(&sent, &changed))
 }
 
@@ -238,18 +238,42 @@ impl Findings<'_> {
     }
 }
 
-fn without_equal_members(pair: [RawJson<'_>; 2]) -> Result<[Value; 2]> {
-    if !pair.iter().all(|value| value.get().starts_with('{')) {
-        return Ok([parse_value(pair[0].get())?, parse_value(pair[1].get())?]);
+/// Parses two values, but not the parts that have the same text in both. The patch between them stays the same.
+fn without_equal_parts(sent: RawJson<'_>, changed: RawJson<'_>) -> Result<[Value; 2]> {
+    match [sent, changed].map(|value| value.get().as_bytes().first()) {
+        [Some(b'{'), Some(b'{')] => without_equal_members(sent.members(), changed.members()),
+        [Some(b'['), Some(b'[')] => without_equal_items(&sent.items(), &changed.items()),
+        _ => Ok([parse_value(sent.get())?, parse_value(changed.get())?]),
     }
-    let [sent, mut changed] = pair.map(RawJson::members);
+}
+
+/// The patch compares items by their positions, so a `null` keeps the place of each equal item.
+fn without_equal_items(sent: &[RawJson<'_>], changed: &[RawJson<'_>]) -> Result<[Value; 2]> {
+    let mut sent_rest = Vec::new();
+    let mut changed_rest = Vec::new();
+    for (&old, &new) in sent.iter().zip(changed) {
+        let [old, new] =
+            if old.get() == new.get() { [Value::Null, Value::Null] } else { without_equal_parts(old, new)? };
+        sent_rest.push(old);
+        changed_rest.push(new);
+    }
+    for removed in sent.iter().skip(changed.len()) {
+        sent_rest.push(parse_value(removed.get())?);
+    }
+    for added in changed.iter().skip(sent.len()) {
+        changed_rest.push(parse_value(added.get())?);
+    }
+    Ok([sent_rest.into(), changed_rest.into()])
+}
+
+fn without_equal_members(sent: Members<'_>, mut changed: Members<'_>) -> Result<[Value; 2]> {
     let mut sent_rest = Map::new();
     let mut changed_rest = Map::new();
     for (name, old) in sent {
         match changed.remove(&name) {
             Some(new) if new.get() == old.get() => {}
             Some(new) => {
-                let [old, new] = without_equal_members([old, new])?;
+                let [old, new] = without_equal_parts(old, new)?;
                 sent_rest.insert(name.clone(), old);
                 changed_rest.insert(name, new);
             }

@@ -56,6 +56,23 @@ fn only_the_changes_reach_the_object_and_its_patch() {
 }
 
 #[test]
+fn patch_equals_that_between_the_whole_values() {
+    let parts = json!([null, 1, [], [null], [1, {"a": 1}], {}, {"a": null}, {"a": [1], "b": 1}, {"a": [1, 2], "b": 1}]);
+    let parts = parts.as_array().unwrap();
+    let mut values = parts.clone();
+    for first in parts {
+        values.extend(parts.iter().map(|second| json!([first, second])));
+        values.extend([json!([first]), json!({"a": first}), json!([1, first, 1])]);
+    }
+    for sent in &values {
+        for changed in &values {
+            let found = patch(&to_raw_value(sent).unwrap(), &to_raw_value(changed).unwrap()).unwrap();
+            assert_eq!(found, json_patch::diff(sent, changed), "from {sent} to {changed}");
+        }
+    }
+}
+
+#[test]
 fn unknown_field_is_at_risk_unless_position_and_content_confirm_its_item() {
     let two = json!([{"name": "a", "k": 1, "x": 1, "y": 0}, {"name": "a", "k": 2, "x": 2, "y": 0}]);
     let typed = json!([{"name": "a", "k": 1}, {"name": "a", "k": 2}]);

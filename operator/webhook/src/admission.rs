@@ -3,6 +3,7 @@
 use crate::conversion::{Definition, TypeName, catching_panics};
 use crate::convertible::Converted;
 use crate::merge::{Merged, Risk, merge};
+use crate::raw_json::{RawJson, Serialized};
 use crate::review::{Context, Host, Review, User};
 use crate::server::{ADMISSION, on_new_thread, runtime};
 use crate::size::parse_storable;
@@ -23,7 +24,7 @@ use tokio::time::Instant;
 pub(crate) const UNCHECKED_MEMBERS: [&str; 4] = ["apiVersion", "kind", "metadata", "status"];
 
 pub(crate) type Function = Arc<dyn Fn(&Call<'_>) -> Result<Option<Change>, BoxError> + Send + Sync>;
-type Read = Box<dyn Fn(&RawValue) -> Option<Value>>;
+type Read = Box<dyn Fn(RawJson<'_>) -> Option<Value>>;
 pub(crate) type Decode<T> = fn(&[u8], &Resource) -> Result<T, DecodeError>;
 
 /// One of the three entries that the API server calls.
@@ -44,8 +45,8 @@ pub(crate) struct Admission {
 
 /// A typed object as JSON, before and after a mutator.
 pub(crate) struct Change {
-    pub(crate) before: Box<RawValue>,
-    pub(crate) after: Box<RawValue>,
+    pub(crate) before: Serialized,
+    pub(crate) after: Serialized,
     /// Decodes an object as the mutator's type, and encodes that.
     pub(crate) read: Read,
 }
@@ -164,15 +165,17 @@ impl Webhooks {
                 validated = Some(Converted { name: typed.clone(), object: converted.into_owned() });
                 continue;
             }
-            let Some(change) = change.filter(|change| change.before.get() != change.after.get()) else { continue };
-            let merged = merge(&converted, &change.before, &change.after, &change.read)?;
+            let Some(change) = change.filter(|change| change.before != change.after) else { continue };
+            let merged = merge(RawJson::of(&converted), change.before.json(), change.after.json(), &change.read)?;
             let mut mutated = unless_at_risk(merged, "add it to the mutator's type", sent)?;
             if sent != typed {
                 let [unchanged, changed] = self.convert_back([&converted, &mutated], &admission.resource, sent)?;
-                let read =
-                    |object: &RawValue| (change.read)(&catching_panics(|| self.convert_raw(object, sent, typed)).ok()?);
-                mutated =
-                    unless_at_risk(merge(&object, &unchanged, &changed, &read)?, "make the converter keep it", sent)?;
+                let read = |object: RawJson<'_>| {
+                    let object = serde_json::from_str(object.get()).ok()?;
+                    (change.read)(RawJson::of(&catching_panics(|| self.convert_raw(object, sent, typed)).ok()?))
+                };
+                let merged = merge(RawJson::of(&object), unchanged.json(), changed.json(), &read)?;
+                mutated = unless_at_risk(merged, "make the converter keep it", sent)?;
             }
             object = Cow::Owned(mutated);
         }
@@ -206,11 +209,11 @@ impl Webhooks {
         objects: [&RawValue; 2],
         typed: &Resource,
         sent: &TypeName,
-    ) -> Result<[Box<RawValue>; 2], BoxError> {
+    ) -> Result<[Serialized; 2], BoxError> {
         let convert = |object: &RawValue, schema: &Value| {
             let mut object = with_defaults(parse_value(object.get())?, schema);
             self.convert_to(&mut object, &sent.version)?;
-            Ok::<_, BoxError>(to_raw_value(&object)?)
+            Ok::<_, BoxError>(Serialized::of(&object)?)
         };
         let convert_both = |schema| Ok([convert(objects[0], schema)?, convert(objects[1], schema)?]);
 

@@ -66,17 +66,16 @@ pub(crate) enum Risk {
 ///
 /// A result that rests on a guess is checked with `read`, which returns what the mutator's type makes of an object.
 pub(crate) fn merge(
-    sent: &RawValue,
-    before: &RawValue,
-    after: &RawValue,
-    read: &dyn Fn(&RawValue) -> Option<Value>,
+    sent: RawJson<'_>,
+    before: RawJson<'_>,
+    after: RawJson<'_>,
+    read: &dyn Fn(RawJson<'_>) -> Option<Value>,
 ) -> Result<Merged> {
     let probe = Probe(read);
     let list_types = ListTypes::new(&probe, before);
-    let is_faithful = |object: &RawValue| probe.meaning(object) == probe.meaning(after);
+    let is_faithful = |object: &RawValue| probe.meaning(RawJson::of(object)) == probe.meaning(after);
     let run = |caution, data_nulls| -> Result<_> {
         let mut merger = Merger { caution, list_types: &list_types, data_nulls, findings: Findings::default() };
-        let [sent, before, after] = [sent, before, after].map(RawJson::of);
         let object = merger.values(&Path::default(), Some(sent), Some(before), after)?;
         Ok((RawValue::from_string(object)?, merger.findings))
     };
@@ -224,7 +223,7 @@ impl<'a> Merger<'a> {
 }
 
 impl Findings<'_> {
-    fn risk(mut self, sent: &RawValue, before: &RawValue, probe: &Probe<'_>) -> Option<Risk> {
+    fn risk(mut self, sent: RawJson<'_>, before: RawJson<'_>, probe: &Probe<'_>) -> Option<Risk> {
         // What the mutator has removed in one place, it may have written in another.
         let mut nulls = BTreeSet::new();
         for part in &self.discarded {

@@ -5,8 +5,8 @@
 
 use crate::features::hash;
 use crate::path::{MemberEdit, Path};
+use crate::raw_json::{RawJson, Serialized};
 use informer_core::__private::number::parse_value;
-use serde_json::value::{RawValue, to_raw_value};
 use serde_json::{Value, json};
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,23 +15,23 @@ use std::collections::{BTreeMap, BTreeSet};
 const MAX_TRIALS: usize = 64;
 
 /// Decodes an object as the mutator's type, and encodes that.
-pub(crate) struct Probe<'a>(pub(crate) &'a dyn Fn(&RawValue) -> Option<Value>);
+pub(crate) struct Probe<'a>(pub(crate) &'a dyn Fn(RawJson<'_>) -> Option<Value>);
 
 /// Which lists of a typed object are sets. Each list is probed once, when a merge needs to know.
 pub(crate) struct ListTypes<'a> {
     probe: &'a Probe<'a>,
-    typed: &'a RawValue,
+    typed: RawJson<'a>,
     is_ordered: RefCell<BTreeMap<Path, bool>>,
 }
 
 impl Probe<'_> {
     /// Equal for two objects that decode to the same value. `None` if the object does not decode.
-    pub(crate) fn meaning(&self, object: &RawValue) -> Option<u64> {
+    pub(crate) fn meaning(&self, object: RawJson<'_>) -> Option<u64> {
         self.0(object).as_ref().map(unordered_hash)
     }
 
     /// The first of the `fields` of `sent` that the type lacks. A type that has a field rejects nonsense in it.
-    pub(crate) fn first_unknown(&self, sent: &RawValue, fields: BTreeSet<Path>) -> Option<Path> {
+    pub(crate) fn first_unknown(&self, sent: RawJson<'_>, fields: BTreeSet<Path>) -> Option<Path> {
         let spoil: MemberEdit = |members, name| {
             if let Some(member) = members.get_mut(name) {
                 *member = json!([[0.5]]);
@@ -41,7 +41,7 @@ impl Probe<'_> {
     }
 
     /// Those of the `nulls` of `typed` without which it decodes to another value.
-    pub(crate) fn data_nulls(&self, typed: &RawValue, nulls: BTreeSet<Path>) -> BTreeSet<Path> {
+    pub(crate) fn data_nulls(&self, typed: RawJson<'_>, nulls: BTreeSet<Path>) -> BTreeSet<Path> {
         let remove: MemberEdit = |members, name| {
             if members.get(name).is_some_and(Value::is_null) {
                 members.remove(name);
@@ -52,7 +52,7 @@ impl Probe<'_> {
     }
 
     /// The first of the `nulls` that `typed` lacks although its type can hold it.
-    pub(crate) fn first_hidden_null(&self, typed: &RawValue, nulls: BTreeSet<Path>) -> Option<Path> {
+    pub(crate) fn first_hidden_null(&self, typed: RawJson<'_>, nulls: BTreeSet<Path>) -> Option<Path> {
         let insert: MemberEdit = |members, name| {
             members.entry(name).or_insert(Value::Null);
         };
@@ -61,19 +61,19 @@ impl Probe<'_> {
         passing(nulls, is_held).next()
     }
 
-    fn meaning_after(&self, object: &RawValue, field: &Path, edit: MemberEdit) -> Option<u64> {
+    fn meaning_after(&self, object: RawJson<'_>, field: &Path, edit: MemberEdit) -> Option<u64> {
         self.meaning_of_edited(object, |object| field.edit(object, edit))
     }
 
-    fn meaning_of_edited(&self, object: &RawValue, edit: impl FnOnce(&mut Value)) -> Option<u64> {
+    fn meaning_of_edited(&self, object: RawJson<'_>, edit: impl FnOnce(&mut Value)) -> Option<u64> {
         let mut object = parse_value(object.get()).ok()?;
         edit(&mut object);
-        self.meaning(&to_raw_value(&object).ok()?)
+        self.meaning(Serialized::of(&object).ok()?.json())
     }
 }
 
 impl<'a> ListTypes<'a> {
-    pub(crate) fn new(probe: &'a Probe<'a>, typed: &'a RawValue) -> Self {
+    pub(crate) fn new(probe: &'a Probe<'a>, typed: RawJson<'a>) -> Self {
         ListTypes { probe, typed, is_ordered: RefCell::default() }
     }
 

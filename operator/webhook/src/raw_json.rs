@@ -3,6 +3,7 @@
 //! serde_json validates each [`RawValue`] again as it is deserialized or serialized. A merge descends through three
 //! copies of an object, so with `RawValue`s, those validations would take about a third of a Pod mutator's time.
 
+use serde::Serialize;
 use serde::de::IgnoredAny;
 use serde_json::Deserializer;
 use serde_json::value::RawValue;
@@ -12,9 +13,13 @@ use std::collections::BTreeMap;
 /// What can precede a name or a value in an object or a list.
 const SEPARATORS: [char; 6] = [',', ':', ' ', '\t', '\r', '\n'];
 
-/// The text of a [`RawValue`], or of a value inside one. So it is valid JSON, without whitespace around it.
+/// The text of a valid JSON value, without whitespace around it.
 #[derive(Clone, Copy)]
 pub(crate) struct RawJson<'a>(&'a str);
+
+/// The output of serde_json's serializer, which needs no validation.
+#[derive(PartialEq, Eq)]
+pub(crate) struct Serialized(String);
 
 pub(crate) type Members<'a> = BTreeMap<String, RawJson<'a>>;
 
@@ -52,6 +57,16 @@ impl<'a> RawJson<'a> {
             parts.push(RawJson(part));
             rest = after;
         }
+    }
+}
+
+impl Serialized {
+    pub(crate) fn of(value: &impl Serialize) -> serde_json::Result<Self> {
+        serde_json::to_string(value).map(Serialized)
+    }
+
+    pub(crate) fn json(&self) -> RawJson<'_> {
+        RawJson(&self.0)
     }
 }
 

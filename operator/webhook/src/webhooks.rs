@@ -3,6 +3,7 @@
 use crate::BoxError;
 use crate::admission::{Admission, Call, Change, Decode, Function, Stage};
 use crate::conversion::Converter;
+use crate::raw_json::{RawJson, Serialized};
 use crate::review::Review;
 use informer_core::__private::decode::{Misfits, decode_parent};
 use informer_core::__private::number::parse_value;
@@ -10,7 +11,6 @@ use informer_core::{Object, Resource};
 use informer_operator::Need;
 use serde::Serialize;
 use serde_json::Value;
-use serde_json::value::{RawValue, to_raw_value};
 use std::fmt;
 use std::sync::Arc;
 
@@ -329,14 +329,14 @@ fn mutator<T: Object + Serialize>(
 ) -> Function {
     Arc::new(move |call| {
         let Some(mut object) = call.object(decode)? else { return Ok(None) };
-        let before = to_raw_value(&object)?;
+        let before = Serialized::of(&object)?;
         mutate(&mut object, &call.review(decode))?;
-        let read = move |json: &RawValue| {
+        let read = move |json: RawJson<'_>| {
             let object = decode(json.get().as_bytes(), &T::resource()).ok()?;
             // `to_value` would compile a second serializer for `T`.
-            parse_value(to_raw_value(&object).ok()?.get()).ok()
+            parse_value(serde_json::to_string(&object).ok()?).ok()
         };
-        Ok(Some(Change { before, after: to_raw_value(&object)?, read: Box::new(read) }))
+        Ok(Some(Change { before, after: Serialized::of(&object)?, read: Box::new(read) }))
     })
 }
 

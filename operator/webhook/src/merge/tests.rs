@@ -48,7 +48,7 @@ fn only_the_changes_reach_the_object_and_its_patch() {
     });
     for (case, values) in cases.as_object().unwrap() {
         let [sent, before, after] = [0, 1, 2].map(|at| to_raw_value(&values[at]).unwrap());
-        let merged = merge(&sent, &before, &after, &|_| None).unwrap().object;
+        let merged = merge(RawJson::of(&sent), RawJson::of(&before), RawJson::of(&after), &|_| None).unwrap().object;
         let mut patched = values[0].clone();
         json_patch::patch(&mut patched, &patch(&sent, &merged).unwrap()).unwrap();
         assert_eq!(patched, values[3], "{case}");
@@ -137,7 +137,11 @@ fn unknown_field_is_at_risk_unless_position_and_content_confirm_its_item() {
     });
     for (case, values) in cases.as_object().unwrap() {
         let [sent, before, after] = [0, 1, 2].map(|at| to_raw_value(&values[at]).unwrap());
-        let risk = merge(&sent, &before, &after, &|object| parse_value(object.get()).ok()).unwrap().risk;
+        let risk = merge(RawJson::of(&sent), RawJson::of(&before), RawJson::of(&after), &|object| {
+            parse_value(object.get()).ok()
+        })
+        .unwrap()
+        .risk;
         let field = risk.map(|(Risk::UnknownField(field) | Risk::HiddenNull(field))| field.to_string());
         assert_eq!(json!(field), values[3], "{case}");
     }

@@ -35,7 +35,8 @@ impl<'a> RawJson<'a> {
     /// Empty unless the value is an object.
     pub(crate) fn members(self) -> Members<'a> {
         let parts = self.parts_after('{');
-        let members = parts.chunks_exact(2).map(|member| Some((serde_json::from_str(member[0].0).ok()?, member[1])));
+        let (pairs, _) = parts.as_chunks::<2>();
+        let members = pairs.iter().map(|&[name, value]| Some((serde_json::from_str(name.0).ok()?, value)));
         members.collect::<Option<_>>().unwrap_or_default()
     }
 

@@ -66,10 +66,12 @@ fn check_message(message: &Message, mut bytes: &[u8]) -> Result<(), Invalid> {
             }
         };
         // Most fields are one of the first two.
-        match &field.element {
-            Type::Text => _ = value.bytes()?,
-            Type::Struct(inner) => check_message(inner, value.bytes()?)?,
-            element => check_value(Node::new(element, value)?, may_be_null)?,
+        if let Type::Text = field.element {
+            value.bytes()?;
+        } else if let Type::Struct(inner) = field.element {
+            check_message(inner, value.bytes()?)?;
+        } else {
+            check_value(Node::new(&field.element, value)?, may_be_null)?;
         }
     }
     if fields.iter().any(is_required) { Err(Invalid) } else { Ok(()) }

@@ -5,6 +5,8 @@
 //! the source, including what the reconciler has removed from the copy.
 //!
 //! But the object that was read may be the child itself, which only the stored child's uid shows.
+//!
+//! A copy that is built from parts has no uid. So no Secret that is a child gets an annotation that repeats data.
 
 use super::tracking::{is_harmless, is_tracking_key};
 use crate::json::{items, members, remove, text};
@@ -16,6 +18,18 @@ const NOT_CLONED: [&str; 2] = ["finalizers", "ownerReferences"];
 
 /// The members of the metadata that can have tracking keys.
 const MAPS: [&str; 2] = ["labels", "annotations"];
+
+/// The annotations in which a deployer stores the whole object that it has applied.
+const WHOLE_OBJECTS: [&str; 2] = ["kubectl.kubernetes.io/last-applied-configuration", "kapp.k14s.io/original"];
+
+/// Removes the annotations that can hold the data of another Secret.
+pub(super) fn remove_copied_data(secret: &mut Value) {
+    if let Some(annotations) = secret.pointer_mut("/metadata/annotations") {
+        for name in WHOLE_OBJECTS {
+            remove(annotations, name);
+        }
+    }
+}
 
 /// The uid of the object that `body` was read from, if it has something that a clone must not get.
 pub(super) fn source_uid(body: &Value) -> Option<&str> {

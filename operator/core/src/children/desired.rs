@@ -4,7 +4,7 @@
 
 use super::bodies::{Bodies, is_aggregated, is_secret};
 use super::child::{Child, Dependents, Options};
-use super::clone::{as_clone, source_uid};
+use super::clone::{as_clone, remove_copied_data, source_uid};
 use super::coverage::is_built_in;
 use super::distant::{check_distant_child, namespace_reference};
 use super::exact::Exact;
@@ -133,6 +133,9 @@ impl Desired {
         };
 
         remove(&mut body, "status");
+        if is_secret(&body) {
+            remove_copied_data(&mut body);
+        }
         let inherited_keys = InheritedKey::find(&body, &parent.tracking_keys);
         remove_copied_notes(&mut body);
         complete_metadata(&mut body["metadata"], &key, parent, policy.lifetime)?;

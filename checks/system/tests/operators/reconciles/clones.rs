@@ -121,3 +121,21 @@ fn clone_lacks_the_keys_by_which_a_deployer_tracks_its_source() {
     let source = site.get("secrets", "source")["metadata"].take();
     assert!(keys.iter().all(|(map, name, _)| source[map][name].is_string()), "{source}");
 }
+
+#[test]
+fn copy_of_a_secret_without_its_uid_lacks_the_annotations_that_repeat_data() {
+    let site = Site::simulated();
+    site.create_secret("source");
+    let applied = r#"{"data":{"removed":"YQ=="}}"#;
+    let annotations = json!({
+        "kubectl.kubernetes.io/last-applied-configuration": applied, "kapp.k14s.io/original": applied, "note": "b"
+    });
+    site.cluster.patch("secrets", &site.key("source"), &json!({"metadata": {"annotations": annotations}})).unwrap();
+    let running = start(&site);
+    site.create("db", json!({"copy": "copy", "clears_uid": true}));
+    assert_eq!(site.cluster.wait_idle(running.factory()).unwrap().problems, [""; 0]);
+
+    let copy = site.get("secrets", "copy");
+    assert!(!copy.to_string().contains("removed"), "{copy}");
+    assert_eq!(copy["metadata"]["annotations"]["note"], "b");
+}

@@ -117,6 +117,11 @@ impl Desired {
         }
     }
 
+    /// True for the `policyTypes` of a NetworkPolicy with released egress. They are the only way to deny all egress.
+    pub(super) fn goes_with_released_egress(&self, path: &[&str]) -> bool {
+        path == POLICY_TYPES && is_network_policy(self.body()) && self.releases_any_of(&["spec", "egress"])
+    }
+
     pub(super) fn is_exact_at(&self, path: &[&str]) -> bool {
         self.exact.iter().any(|part| part.contains(path))
     }

@@ -76,6 +76,28 @@ fn exact_is_no_default_for_released_or_create_only_fields() {
 }
 
 #[test]
+fn policy_types_stay_with_released_egress_unless_they_switch_our_rules_off() {
+    let both = json!(["Ingress", "Egress"]);
+    let ingress = json!(["Ingress"]);
+    for (is_released, edited, expected) in [
+        (true, &both, &both),
+        (true, &json!(["Egress", "Ingress"]), &json!(["Egress", "Ingress"])),
+        (true, &json!(["Egress"]), &ingress),
+        (false, &both, &ingress),
+    ] {
+        let child = if is_released { policy().release("/spec/egress") } else { policy() };
+        let mut server = policies();
+        server.apply(child.clone()).unwrap();
+        server.edit(json!({"spec": {"policyTypes": edited}}));
+        for _ in 0..2 {
+            server.apply(child.clone()).unwrap();
+            assert_eq!(&server.child["spec"]["policyTypes"], expected, "{edited}, released: {is_released}");
+            server.restart_controller();
+        }
+    }
+}
+
+#[test]
 fn exact_default_that_a_restore_owns_costs_one_dry_run_and_no_write() {
     let mut server = policies();
     server.apply(policy()).unwrap();

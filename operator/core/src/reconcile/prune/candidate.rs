@@ -143,7 +143,7 @@ fn report_in_ready(machine: &mut Machine<'_>, message: String) {
     if !machine.run.is_deselected() {
         machine.notify(Notice::PlanIncomplete(message.clone()));
     } else if machine.memory.warnings.admit(machine.clocks.now, "LeftoverChild", &message) {
-        machine.notify(Notice::Mistake(format!("{} is not a member: {message}", machine.parent.key)));
+        machine.notify(Notice::Mistake(format!("{} is not selected: {message}", machine.parent.key)));
     }
     machine.run.children.add_leftover(message);
 }

@@ -32,13 +32,15 @@ on_kubernetes() { # VERSION COMMAND…: a version that starts with `v` is built 
         test_kit_assets=$folder INFORMER_APISERVER_BINARY=$server "${@:2}"
 }
 
-live_tests() { # LIBTEST-ARGUMENT…
+on_live_cluster() { # COMMAND…
     local built version=1.34.3 folder=$PWD/target/assets/live
     built=$(checks/peers/apiserver/build --where) || return
     install_kubernetes $version || return
     link_assets "$folder" "${built#bin }"/{etcd,kube-apiserver} "$cache/kubernetes-$version/bin/kube-controller-manager" &&
-        test_kit_assets=$folder ignored_tests "$@"
+        test_kit_assets=$folder "$@"
 }
+
+live_tests() { on_live_cluster ignored_tests "$@"; } # LIBTEST-ARGUMENT…
 
 real_server_webhooks() { # LIBTEST-ARGUMENT…
     local built

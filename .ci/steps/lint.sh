@@ -29,7 +29,7 @@ advisories() {
 optional "advisories" advisories
 
 python_checks() {
-    local scripts=(checks/peers/protobuf/{generate,check-types} testing/sim/tools/builtin-types checks/peers/{build-time/measure,graph/compare} .ci/{docs-rs,file-names,prepare-publish,tutorial} checks/{system/compare-requests,differential/runner,control-planes/planes})
+    local scripts=(checks/peers/protobuf/{generate,check-types} testing/sim/tools/builtin-types checks/peers/{build-time/measure,graph/compare} .ci/{docs-rs,file-names,prepare-publish,tutorial,tutorial-upgrade} checks/{system/compare-requests,differential/runner,control-planes/planes})
     local bin=$cache/python/bin
     [ -x "$bin/mypy" ] || { python3 -m venv "$cache/python" && "$bin/pip" install -q --no-compile ruff mypy; } ||
         missing "cannot install ruff and mypy" || return

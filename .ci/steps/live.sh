@@ -1,6 +1,7 @@
 # Long tests on a live cluster or a real node, and those of the webhooks.
 
 long live required "live cluster, other tests" live_tests live:: --skip ::slow_ --skip previous_release
+long live required "tutorial, upgrade and rollback" on_live_cluster .ci/tutorial-upgrade
 example_tests() {
     local assets
     assets=$(checks/peers/apiserver/build --where) && KUBEBUILDER_ASSETS=${assets#bin } cargo test --example router --example scheduler -- --ignored

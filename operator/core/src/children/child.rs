@@ -18,7 +18,8 @@ use serde_json::Value;
 /// `values` of `matchExpressions`, or in the `selector` of a Service or a ReplicationController. Only a custom kind with
 /// [`keep_nulls`](Self::keep_nulls) may have such a null.
 ///
-/// An object that has the `uid` of another one is a clone, and loses its finalizers and owner references. Clear the
+/// An object that has the `uid` of another one is a clone, and loses its finalizers, its owner references, and the
+/// labels and annotations by which a deployer tracks it. Clear the
 /// `uid` to state your own.
 ///
 /// `cx.apply_child` also takes the object itself, so you need a `Child` only for its options.

@@ -8,6 +8,8 @@
 //! {v, /db}     {v, /logs}       {v, /mnt/db}      {v, /mnt/logs}      in place
 //! {v, /db}     {v, /logs}       {v, /x}           {v, /y}             in place, since nothing suggests a move
 //! {v, /db}     {v, /logs}       {v, /mnt/logs}    {v, /mnt/db}        moved, since `logs` and `db` have
+//! {v, 20}      {v, 10}          {v, 10Mi}         {v, 20Mi}           moved, since the old strings are their prefixes
+//! {a, x:1.5}   {b, x:1.4}       {a, x:1.6}        {b, y:2.5}          in place, since a word counts less than a name
 //! {a, 80}      {b, 81}          {a, 81}           {b, 80}             perhaps swapped and renamed
 //! {a, /a, 80}  {b, /b, 81}      {a, /a, 81}       {b, /b, 80}         in place, by the name and the path
 //! ```
@@ -15,7 +17,10 @@
 use crate::features::{count, hash, nearest_holders, parse};
 use crate::raw_json::RawJson;
 use serde_json::Value;
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+
+/// A longer string is not looked for at the ends of others, which bounds that search. Its words still count.
+const MAX_AFFIX_BYTES: usize = 128;
 
 /// What the changed positions of a list have held before and after a mutator.
 pub(crate) struct Traces {
@@ -35,25 +40,41 @@ struct Item {
     traces: BTreeSet<Trace>,
 }
 
-/// A scalar or an empty object in an item, or a word of a string. Most edits of a path or an image keep some words.
+/// Something that an item has in one of its fields.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 struct Trace {
     /// The hash of its path, without the positions in nested lists.
     field: u64,
     value: u64,
-    /// With only two values, a boolean often seems to have moved.
-    is_flag: bool,
+    kind: TraceKind,
 }
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+enum TraceKind {
+    /// A number, a string or an empty object. A string also has the trace of each earlier one that it starts or ends with.
+    Value,
+    /// Most edits of a path or an image keep some words. But a word such as `5` also recurs by chance.
+    Word,
+    /// With only two values, a boolean often seems to have moved.
+    Flag,
+}
+
+/// The strings that the changed items have had before the mutator, by their field and length.
+#[derive(Default)]
+struct EarlierStrings<'a>(BTreeMap<(u64, usize), HashSet<&'a str>>);
 
 impl Traces {
     pub(crate) fn new(after: &[RawJson<'_>], before: &[RawJson<'_>]) -> Self {
         let changed_items = |list: &[RawJson<'_>], other: &[RawJson<'_>]| {
             Vec::from_iter((0..list.len().max(other.len())).map(|at| {
                 let changed = list.get(at).filter(|item| other.get(at).is_none_or(|other| other.get() != item.get()));
-                changed.map_or_else(Item::default, |item| Item::of(&parse(*item)))
+                changed.map(|item| parse(*item))
             }))
         };
-        let [before, after] = [changed_items(before, after), changed_items(after, before)];
+        let changed = [changed_items(before, after), changed_items(after, before)];
+        let strings = EarlierStrings::of(changed[0].iter().flatten());
+        let describe = |item: &Option<Value>| item.as_ref().map_or_else(Item::default, |item| Item::of(item, &strings));
+        let [before, after] = changed.each_ref().map(|items| Vec::from_iter(items.iter().map(describe)));
 
         // An item's old values can also have gone to a new item. That is common for another name, as when a proxy takes
         // over a port, so only an item of the same name is a rival then.
@@ -75,7 +96,8 @@ impl Traces {
     pub(crate) fn is_told_apart(&self, at: usize) -> bool {
         let [old, new] = [&self.before[at], &self.after[at]];
         let mut kept = old.traces.intersection(&new.traces);
-        old.name == new.name && kept.any(|trace| !trace.is_flag && self.holders[&(old.name, *trace)] == 2)
+        old.name == new.name
+            && kept.any(|trace| trace.kind != TraceKind::Flag && self.holders[&(old.name, *trace)] == 2)
     }
 
     pub(crate) fn name_before(&self, at: usize) -> u64 {
@@ -108,36 +130,23 @@ fn has_rival(items: &[Item], others: &[Item], may_be_rival: impl Fn(&Item, &Item
 }
 
 impl Item {
-    fn of(item: &Value) -> Self {
+    fn of(item: &Value, earlier: &EarlierStrings<'_>) -> Self {
         let mut traces = BTreeSet::new();
-        let mut pending = match item.as_object() {
-            Some(members) => {
-                Vec::from_iter(members.iter().filter(|(name, _)| *name != "name").map(|(name, it)| (it, hash(name))))
+        for (field, value) in leaves(item) {
+            let mut add = |value, kind| traces.insert(Trace { field, value, kind });
+            let Some(text) = value.as_str() else {
+                add(hash(value), if value.is_boolean() { TraceKind::Flag } else { TraceKind::Value });
+                continue;
+            };
+            for whole in earlier.at_ends_of(field, text).chain([text]) {
+                add(hash(whole), TraceKind::Value);
             }
-            None => vec![(item, 0)],
-        };
-        while let Some((value, field)) = pending.pop() {
-            let mut add = |hash| traces.insert(Trace { field, value: hash, is_flag: value.is_boolean() });
-            match value {
-                Value::Null => {}
-                Value::Array(items) => pending.extend(items.iter().map(|item| (item, field))),
-                Value::Object(members) if !members.is_empty() => {
-                    pending.extend(members.iter().map(|(name, member)| (member, hash((field, name)))));
-                }
-                Value::Bool(_) | Value::Number(_) | Value::Object(_) => _ = add(hash(value)),
-                Value::String(text) => {
-                    add(hash(value));
-                    let mut previous = None;
-                    for word in text.to_lowercase().split(|it: char| !it.is_alphanumeric()).filter(|it| !it.is_empty())
-                    {
-                        // Pairs of words tell `/a/b` from `/b/a`.
-                        for words in
-                            [Some(hash(word)), previous.map(|previous| hash((previous, word)))].into_iter().flatten()
-                        {
-                            add(words);
-                        }
-                        previous = Some(word);
-                    }
+            let mut previous = None;
+            for word in text.to_lowercase().split(|it: char| !it.is_alphanumeric()).filter(|it| !it.is_empty()) {
+                add(hash(word), TraceKind::Word);
+                // Pairs of words tell `/a/b` from `/b/a`.
+                if let Some(previous) = previous.replace(word) {
+                    add(hash((previous, word)), TraceKind::Word);
                 }
             }
         }
@@ -147,17 +156,64 @@ impl Item {
     /// Compares how many fields speak for `own` and for `rival`. A value that `successor`, at the rival's position,
     /// still has does not speak for the rival.
     ///
-    /// The name only breaks a tie, because a mutator that numbers its items leaves each name in its place.
+    /// The name outweighs any words. Against whole values it only breaks a tie, because a mutator that numbers its items
+    /// leaves each name in its place.
     fn is_closer_to(&self, own: &Item, rival: &Item, successor: &Item) -> bool {
-        let for_rival = self.fields_shared_with(rival, &[own, successor]);
-        let for_own = self.fields_shared_with(own, &[rival]).difference(&for_rival).count();
         let has_own_name = self.name == own.name && self.name != rival.name;
-        for_own > for_rival.len() || for_own == for_rival.len() && has_own_name
+        let all = [TraceKind::Value, TraceKind::Word];
+        let rival_kinds: &[TraceKind] = if has_own_name { &[TraceKind::Value] } else { &all };
+        let for_rival = self.count_fields_shared_with(rival, &[own, successor], rival_kinds);
+        let for_own = self.count_fields_shared_with(own, &[rival], &all);
+        for_own > for_rival || for_own == for_rival && has_own_name
     }
 
-    /// The fields in which this item shares something with `one`, but with none of `others`.
-    fn fields_shared_with(&self, one: &Item, others: &[&Item]) -> HashSet<u64> {
-        let is_evidence = |trace: &&Trace| !trace.is_flag && others.iter().all(|other| !other.traces.contains(trace));
-        self.traces.intersection(&one.traces).filter(is_evidence).map(|trace| trace.field).collect()
+    /// Counts the fields in which this item shares a trace of these `kinds` with `one`, but with none of `others`.
+    fn count_fields_shared_with(&self, one: &Item, others: &[&Item], kinds: &[TraceKind]) -> usize {
+        let is_evidence =
+            |trace: &&Trace| kinds.contains(&trace.kind) && others.iter().all(|other| !other.traces.contains(trace));
+        let fields = self.traces.intersection(&one.traces).filter(is_evidence).map(|trace| trace.field);
+        HashSet::<u64>::from_iter(fields).len()
     }
+}
+
+impl<'a> EarlierStrings<'a> {
+    fn of(items: impl Iterator<Item = &'a Value>) -> Self {
+        let mut strings = EarlierStrings::default();
+        for (field, value) in items.flat_map(leaves) {
+            if let Some(text) = value.as_str().filter(|text| (1..=MAX_AFFIX_BYTES).contains(&text.len())) {
+                strings.0.entry((field, text.len())).or_default().insert(text);
+            }
+        }
+        strings
+    }
+
+    /// The shorter strings of `field` with which `text` starts or ends.
+    fn at_ends_of<'t>(&self, field: u64, text: &'t str) -> impl Iterator<Item = &'t str> {
+        self.0.range((field, 0)..(field, text.len())).flat_map(move |(&(_, length), strings)| {
+            let ends = [text.get(..length), text.get(text.len() - length..)];
+            ends.into_iter().flatten().filter(move |end| strings.contains(end))
+        })
+    }
+}
+
+/// The scalars and empty objects of `item`, apart from its name, each with the hash of its field.
+fn leaves(item: &Value) -> Vec<(u64, &Value)> {
+    let mut pending = match item.as_object() {
+        Some(members) => {
+            Vec::from_iter(members.iter().filter(|(name, _)| *name != "name").map(|(name, it)| (hash(name), it)))
+        }
+        None => vec![(0, item)],
+    };
+    let mut found = Vec::new();
+    while let Some((field, value)) = pending.pop() {
+        match value {
+            Value::Null => {}
+            Value::Array(items) => pending.extend(items.iter().map(|item| (field, item))),
+            Value::Object(members) if !members.is_empty() => {
+                pending.extend(members.iter().map(|(name, member)| (hash((field, name)), member)));
+            }
+            Value::Bool(_) | Value::Number(_) | Value::String(_) | Value::Object(_) => found.push((field, value)),
+        }
+    }
+    found
 }

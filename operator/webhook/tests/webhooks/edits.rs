@@ -65,6 +65,8 @@ struct List {
     names: &'static [&'static str],
     has_options: bool,
     has_source: bool,
+    /// The items have moved, and their names have not.
+    is_renumbered: bool,
     words: u32,
 }
 
@@ -74,7 +76,7 @@ impl List {
         let names = pick::<&[&str]>(&mut rng, &[&[], &["data"], &["data", "logs", "tmp"]]);
         let has_options = rng.below(3) > 0;
         let has_source = rng.below(3) == 0;
-        let mut list = List { rng, items: Vec::new(), names, has_options, has_source, words: 0 };
+        let mut list = List { rng, items: Vec::new(), names, has_options, has_source, is_renumbered: false, words: 0 };
         for id in 0..1 + list.rng.below(5) {
             let mount = list.new_mount();
             list.items.push(Item { id: Some(id), mount });
@@ -150,6 +152,7 @@ impl List {
             // The names stay where they are, as when a mutator numbers its items.
             _ => {
                 let names = Vec::from_iter(self.items.iter().map(|item| item.mount.name.clone()));
+                self.is_renumbered = true;
                 self.items.rotate_left(at);
                 for (item, name) in self.items.iter_mut().zip(names) {
                     item.mount.name = name;
@@ -195,9 +198,19 @@ fn is_admitted(field: &'static str, before: &[Item], after: &[Item]) -> Result<b
 
 /// Checks `holds` for each seed. `change` edits the list, and returns the name of the field that holds it.
 fn check(change: impl Fn(&mut List) -> &'static str, holds: impl Fn(&Result<bool, String>) -> bool) {
+    check_from(|_| {}, change, holds);
+}
+
+/// Like [`check`], for lists that `prepare` has changed before the mutator gets them.
+fn check_from(
+    prepare: impl Fn(&mut List),
+    change: impl Fn(&mut List) -> &'static str,
+    holds: impl Fn(&Result<bool, String>) -> bool,
+) {
     let mut faults = Vec::new();
     for seed in seeds(250) {
         let mut list = List::generate(seed);
+        prepare(&mut list);
         let before = list.items.clone();
         let field = change(&mut list);
         let result = is_admitted(field, &before, &list.items);
@@ -244,18 +257,71 @@ fn prefixed_items_are_admitted_beside_a_new_item_of_their_name() {
     check(change, |result| *result == Ok(true));
 }
 
-/// No path is overwritten, because an item that moves and keeps nothing looks the same as an edit in place.
+/// No path is overwritten, because an item that moves and keeps nothing looks the same as an edit in place. So
+/// does one that takes another item's name and keeps only words.
 #[test]
 fn rearranged_items_keep_their_unknown_fields_or_are_refused() {
     let change = |list: &mut List| {
         list.rearrange();
         for _ in 0..list.rng.below(3) {
             let edit = pick(&mut list.rng, &[Edit::Prefix, Edit::Suffix, Edit::Relocate, Edit::Toggle, Edit::Reweigh]);
-            list.edit(edit);
+            if edit != Edit::Relocate || !list.is_renumbered {
+                list.edit(edit);
+            }
         }
         "list"
     };
     check(change, Result::is_ok);
+}
+
+/// Words such as the parts of a version pass between items by chance.
+#[test]
+fn uniquely_named_items_are_admitted_if_only_words_pass_between_them() {
+    let versions = |list: &mut List, scheme: &str| {
+        for at in 0..list.items.len() {
+            let image = pick(&mut list.rng, &["db", "web", "mirror/db"]);
+            let [major, minor] = [list.rng.below(4), list.rng.below(4)];
+            list.items[at].mount.name = Some(format!("n{at}"));
+            list.items[at].mount.path = format!("{scheme}/{image}:{major}.{minor}-{scheme}");
+        }
+    };
+    let change = |list: &mut List| {
+        versions(list, "new");
+        "list"
+    };
+    check_from(|list| versions(list, "old"), change, |result| *result == Ok(true));
+}
+
+/// Gives the items paths that have the same words, or that are each other's prefixes.
+fn give_similar_paths(list: &mut List) {
+    let mut paths = vec!["/", "/*", "/a", "/A", "/a-b", "/a/b", "a.io", "*.a.io", "20", "200", "é"];
+    for item in &mut list.items {
+        item.mount.path = paths.swap_remove(list.rng.below(paths.len() as u64) as usize).into();
+        item.mount.source = None;
+    }
+}
+
+/// Adds one prefix or suffix to every path, perhaps in the middle of a word.
+fn extend_paths(list: &mut List) -> &'static str {
+    let (prefix, suffix) = pick(&mut list.rng, &[("prod", ""), ("/mnt", ""), ("", "Mi"), ("", ".")]);
+    for item in &mut list.items {
+        item.mount.path = format!("{prefix}{}{suffix}", item.mount.path);
+    }
+    "list"
+}
+
+#[test]
+fn extended_strings_without_distinct_words_are_admitted_in_place() {
+    check_from(give_similar_paths, extend_paths, |result| *result == Ok(true));
+}
+
+#[test]
+fn extended_strings_without_distinct_words_keep_their_unknown_fields_in_a_move_or_are_refused() {
+    let change = |list: &mut List| {
+        list.rearrange();
+        extend_paths(list)
+    };
+    check_from(give_similar_paths, change, Result::is_ok);
 }
 
 /// An edit can move any item of a set, so positions alone confirm nothing there.

@@ -8,6 +8,7 @@
 //! {topics: [b, a, a]}     {topics: [a, b]}  nothing
 //! {topics: [a, b]}        {topics: [a]}     topics[]
 //! {priority: 3}           {}                priority
+//! {zones: [a]}            {zones: [a, b]}   zones, if only a default has put them there
 //! {paused: false}         {}                nothing, unless the schema's default is true
 //! ```
 
@@ -16,10 +17,17 @@ use crate::storage::{member_schema, pruned, with_defaults};
 use informer_operator::__private::versions::IMPLICIT_MEMBERS;
 use serde_json::Value;
 use std::cell::LazyCell;
-use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::collections::{BTreeMap, HashSet};
 
 /// The values that an object has at each path.
 type Values<'a> = BTreeMap<Path, Vec<&'a Value>>;
+
+/// A field that does not come back.
+pub(crate) struct LostField {
+    pub(crate) path: Path,
+    /// The outermost value around the field of which nothing comes back, such as a whole map. Otherwise the field itself.
+    pub(crate) extent: Path,
+}
 
 /// The fields of `schema` that have data in `sent`, and fewer values in `returned`.
 ///
@@ -30,7 +38,7 @@ pub(crate) fn lost_fields(
     returned: &Value,
     schema: &Value,
     without_defaults: impl FnOnce() -> Option<Value>,
-) -> BTreeSet<Path> {
+) -> Vec<LostField> {
     let sent = pruned(sent, schema);
     let mut expected = Values::new();
     for (name, member) in sent.as_object().into_iter().flatten() {
@@ -40,7 +48,7 @@ pub(crate) fn lost_fields(
         }
     }
     if expected.is_empty() {
-        return BTreeSet::new();
+        return Vec::new();
     }
 
     let found = values_of(returned);
@@ -51,13 +59,17 @@ pub(crate) fn lost_fields(
         let has_changed = || !HashSet::<&&Value>::from_iter(sent.iter()).is_subset(&HashSet::from_iter(&found[path]));
         has_fewer(&found) || has_changed() && found_in_bare.as_ref().is_some_and(has_fewer)
     });
-    expected.into_keys().collect()
+    let extent = |path: &Path| path.prefixes().find(|outer| !found.contains_key(outer)).unwrap_or_else(|| path.clone());
+    expected.into_keys().map(|path| LostField { extent: extent(&path), path }).collect()
 }
 
-/// Collects the scalars that say more than their absence would.
+/// Collects the values that say more than their absence would.
 fn collect_data<'a>(value: &'a Value, schema: &Value, path: &Path, values: &mut Values<'a>) {
     if is_implied(value, schema) {
         return;
+    }
+    if lacks_part_of(value, &schema["default"]) {
+        values.entry(path.clone()).or_default().push(value);
     }
     match value {
         Value::Null => {}
@@ -73,6 +85,15 @@ fn collect_data<'a>(value: &'a Value, schema: &Value, path: &Path, values: &mut 
                 collect_data(member, member_schema(schema, name).unwrap_or(&Value::Null), &path.member(name), values);
             }
         }
+    }
+}
+
+/// True for a list or an object to which `default` would add something if it took its place.
+fn lacks_part_of(value: &Value, default: &Value) -> bool {
+    match (value, default) {
+        (Value::Array(items), Value::Array(defaults)) => defaults.iter().any(|item| !items.contains(item)),
+        (Value::Object(members), Value::Object(defaults)) => defaults.keys().any(|name| !members.contains_key(name)),
+        _ => false,
     }
 }
 

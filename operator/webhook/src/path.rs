@@ -25,6 +25,11 @@ impl Path {
         self.with(Step::Items)
     }
 
+    /// The paths that lead to this one, from the outermost member to this path itself.
+    pub(crate) fn prefixes(&self) -> impl Iterator<Item = Path> {
+        (1..=self.0.len()).map(|length| Path(self.0[..length].to_vec()))
+    }
+
     /// Calls `edit` for each parent of this field in `object`.
     pub(crate) fn edit(&self, object: &mut Value, edit: MemberEdit) {
         let [parents @ .., Step::Member(name)] = &self.0[..] else { return };

@@ -12,7 +12,7 @@
 
 use crate::BoxError;
 use crate::admission::Subject;
-use crate::losses::lost_fields;
+use crate::losses::{LostField, lost_fields};
 use crate::path::Path;
 use crate::size::parse_storable;
 use crate::storage::{pruned, with_defaults};
@@ -20,11 +20,17 @@ use crate::trip::Storage;
 use serde_json::Value;
 use serde_json::value::RawValue;
 use std::cell::LazyCell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The fields that one object loses.
 #[derive(Default)]
-pub(crate) struct Losses(BTreeMap<Field, Cause>);
+pub(crate) struct Losses(BTreeMap<Field, Loss>);
+
+struct Loss {
+    cause: Cause,
+    /// See [`LostField::extent`].
+    extent: Path,
+}
 
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Field {
@@ -87,13 +93,7 @@ impl Losses {
         if !self.0.is_empty()
             && let Some(old) = subject.old
         {
-            let Losses(earlier) = Losses::of(storage, old);
-            // A loss that only threatens the old object does not excuse one that is certain.
-            self.0.retain(|field, cause| match earlier.get(field) {
-                Some(Cause::Storage) => false,
-                Some(Cause::WriteIn(_)) => *cause == Cause::Storage,
-                None => true,
-            });
+            self.excuse(Losses::of(storage, old));
         }
         if !self.0.is_empty()
             && let Some(installed) = installed()
@@ -102,10 +102,10 @@ impl Losses {
             // An upgrade starts this server before it applies the CRD that adds a version.
             let is_coming =
                 |cause: &Cause| matches!(cause, Cause::WriteIn(version) if installed.schema_of(version).is_none());
-            self.0.retain(|field, cause| confirmed.contains_key(field) || is_coming(cause));
+            self.0.retain(|field, loss| confirmed.contains_key(field) || is_coming(&loss.cause));
         }
 
-        let Some((Field { view, path }, cause)) = self.0.first_key_value() else { return Ok(()) };
+        let Some((Field { view, path }, Loss { cause, .. })) = self.0.first_key_value() else { return Ok(()) };
         let kind = &subject.name.kind;
         let object = match view {
             View::Request => kind.clone(),
@@ -117,6 +117,22 @@ impl Losses {
         };
         let fix = "leave it out, or make that version keep it, in its schema or with move_to_annotation";
         Err(format!("{path} of this {object} would be lost, because {cause}; {fix}").into())
+    }
+
+    /// Forgets the fields that lie in something which the old object loses too.
+    fn excuse(&mut self, earlier: Losses) {
+        let extents = earlier
+            .0
+            .into_iter()
+            .map(|(field, loss)| (Field { view: field.view, path: loss.extent }, loss.cause == Cause::Storage));
+        let extents = BTreeSet::from_iter(extents);
+        self.0.retain(|field, loss| {
+            let is_excused_by = |is_certain: bool| {
+                field.path.prefixes().any(|path| extents.contains(&(Field { view: field.view, path }, is_certain)))
+            };
+            // A loss that only threatens the old object does not excuse one that is certain.
+            !(is_excused_by(true) || loss.cause != Cause::Storage && is_excused_by(false))
+        });
     }
 
     /// What `object` loses in all versions.
@@ -158,10 +174,10 @@ impl Losses {
             else {
                 continue;
             };
-            for path in lost_fields(expected, &returned, schema, || read(Option::clone(&bare)?)) {
-                let known = self.0.entry(Field { view, path }).or_insert_with(|| cause.clone());
-                if *cause == Cause::Storage {
-                    *known = Cause::Storage;
+            for LostField { path, extent } in lost_fields(expected, &returned, schema, || read(Option::clone(&bare)?)) {
+                let field = Field { view, path };
+                if *cause == Cause::Storage || !self.0.contains_key(&field) {
+                    self.0.insert(field, Loss { cause: cause.clone(), extent });
                 }
             }
         }

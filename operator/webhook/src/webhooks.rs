@@ -119,8 +119,9 @@ impl Webhooks {
     /// - **It looks replaced.** Its `name` has changed. Without a name, one member has changed and another was changed
     ///   or added, unless most members stay and one of them is unique in a list of several items. A prefix or a suffix
     ///   of a string does not count as a change.
-    /// - **It looks moved.** It has gained a value, or a word of a string, that another item has lost, and has kept no
-    ///   more of what told the two apart. Booleans count only if nothing else tells them apart.
+    /// - **It looks moved.** It has gained a value that another item has lost, and has kept no more of what told the two
+    ///   apart. That can be a string with a new prefix or suffix. Among items of one name, or without names, it can also be
+    ///   a word of a string. Booleans count only if nothing else tells the items apart.
     /// - **It could be another item of its name**, or another item without a name: nothing that it has kept tells them
     ///   apart, and one of them was added or removed, or the list is a set.
     ///
@@ -248,8 +249,8 @@ impl Webhooks {
     /// These do not count as lost:
     ///
     /// - a changed value, another order of a list, or a removed duplicate;
-    /// - `null`, an empty list or object, and the field's default, or without a default `false`, `0` and `""`;
-    /// - a field that the old object loses too;
+    /// - `null` and the field's default, or without a default `false`, `0`, `""` and an empty list or object;
+    /// - a field that the old object loses too, or a new member of a map or struct that it loses as a whole;
     /// - a field that the installed CRD keeps, because it is newer than the CRD that is compiled into this server, or
     ///   no longer serves the version that loses the field.
     ///

@@ -128,10 +128,14 @@ fn slow_field_is_admitted_if_the_installed_crd_keeps_it_or_the_old_object_loses_
 #[ignore = "needs a real API server and kubectl"]
 fn field_that_a_served_version_erases_is_refused_and_an_object_that_has_it_stays_editable() {
     let cluster = Cluster::real().unwrap();
-    let only_in_v1 = json!({"priority": {"type": "integer"}, "replicas": {"type": "integer", "default": 1}});
+    let only_in_v1 = json!({
+        "priority": {"type": "integer"}, "replicas": {"type": "integer", "default": 1},
+        "selector": {"type": "object", "additionalProperties": {"type": "string"}},
+        "zones": {"type": "array", "items": {"type": "string"}, "default": ["a", "b"]},
+    });
     let definition = crd("v1", &only_in_v1, &json!({"limit": {"type": "string", "default": "1Gi"}}));
     cluster.apply(&definition.to_string()).unwrap();
-    cluster.apply(&new_queue("old", json!({"priority": 3})).to_string()).unwrap();
+    cluster.apply(&new_queue("old", json!({"priority": 3, "selector": {"a": "1"}})).to_string()).unwrap();
     let normalise = |object: &mut Value| {
         if object["spec"]["limit"] == "1024Mi" {
             object["spec"]["limit"] = "1Gi".into();
@@ -141,14 +145,18 @@ fn field_that_a_served_version_erases_is_refused_and_an_object_that_has_it_stays
     let _server = serve(&cluster, definition.clone(), Webhooks::new().convert::<Queue>("v1beta1", up, normalise));
 
     let create = |name, fields| create_with_kubectl(&cluster, &new_queue(name, fields));
-    for field in ["priority", "replicas"] {
-        let error = create("new", json!({field: 3})).unwrap_err();
+    for (field, value) in
+        [("priority", json!(3)), ("replicas", json!(3)), ("zones", json!(["a"])), ("zones", json!([]))]
+    {
+        let error = create("new", json!({field: value})).unwrap_err();
         assert!(error.contains(&format!("spec.{field} of this Queue would be lost")), "{error}");
         assert!(error.contains("v1beta1") && error.contains("move_to_annotation"), "{error}");
     }
     assert_eq!(create("new", json!({"replicas": 1, "limit": "1024Mi"})).unwrap(), "");
     assert!(cluster.patch(QUEUES, "new", &json!({"spec": {"priority": 3}})).is_err());
     cluster.patch(QUEUES, "old", &json!({"spec": {"size": 2, "priority": 4}})).unwrap();
+    cluster.patch(QUEUES, "old", &json!({"spec": {"selector": {"a": null, "b": "2"}}})).unwrap();
+    assert!(cluster.patch(QUEUES, "new", &json!({"spec": {"selector": {"b": "2"}}})).is_err());
     assert!(cluster.patch(QUEUES, "old", &json!({"spec": {"replicas": 2}})).is_err());
 
     // The installed CRD counts, since it can be newer than the server's.

@@ -46,6 +46,12 @@ impl Field {
                 (json!({"type": "boolean", "default": true}), json!(false)),
                 (json!({"type": "array", "items": port}), json!([{"port": 80}, {"port": 443}])),
                 (json!({"type": "object", "additionalProperties": string}), json!({"a": "b"})),
+                (json!({"type": "array", "items": string, "default": ["a", "b"]}), json!(["a"])),
+                (json!({"type": "array", "items": string, "default": ["a"]}), json!([])),
+                (
+                    json!({"type": "object", "additionalProperties": string, "default": {"a": "1", "b": "2"}}),
+                    json!({"a": "1"}),
+                ),
             ],
         );
         let kept = [Place::Same, Place::Renamed, Place::Annotation];

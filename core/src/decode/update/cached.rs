@@ -9,8 +9,8 @@
 //! the cached one, and it can write a key that the Secret happens to have already. The response to a write does not count,
 //! because a reconciler that writes a key again in its next run would meet both conditions.
 
-use super::SET_BY_SERVER;
 use super::place::RoundTrip;
+use super::{SET_BY_SERVER, version_of};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -25,6 +25,15 @@ pub struct CachedCopy {
 }
 
 impl CachedCopy {
+    /// True if `body` has this copy's version. A program may have cleared that to avoid conflicts, and then the uid decides.
+    pub fn may_be_source_of(&self, body: &Value) -> bool {
+        let uid = body["metadata"]["uid"].as_str().filter(|uid| !uid.is_empty());
+        match version_of(body) {
+            Some(version) => version_of(&self.value) == Some(version),
+            None => uid.is_some_and(|uid| self.value["metadata"]["uid"] == uid),
+        }
+    }
+
     /// Returns a path at which `body` has this copy's difference from `read`, outside the `ignored` top-level members.
     pub(super) fn find_inherited_difference(
         &self,

@@ -6,7 +6,7 @@
 use super::Erasure;
 use super::merge::Merge;
 use super::pairing::{Fate, Positions, fates, guess_origins, is_in_order};
-use super::place::Place;
+use super::place::{Place, is_same_in_any_order};
 use alloc::vec;
 use alloc::vec::Vec;
 use serde_json::{Value, json};
@@ -64,15 +64,23 @@ fn read_in_stored_order<'a>(place: &Place<'_>, stored: &[Value], read: &'a [Valu
     }
     let alone = |item: &Value| place.try_value(json!([item]));
     let read_alone: Vec<_> = read.iter().map(|item| alone(item).unwrap_or_default()).collect();
-    let positions = Positions::of(&read_alone);
+    let stored_alone: Vec<_> = stored.iter().map(alone).collect();
 
+    // An item with a `HashSet` is read in another order each time, so it may by chance equal only its twin.
+    let is_alike =
+        |(stored, read): (&Option<Value>, &Value)| stored.as_ref().is_some_and(|it| is_same_in_any_order(it, read));
+    if read.len() == stored.len() && stored_alone.iter().zip(&read_alone).all(is_alike) {
+        return Ok(read.iter().collect());
+    }
+
+    let positions = Positions::of(&read_alone);
     let mut in_order = Vec::new();
-    for (index, item) in stored.iter().enumerate() {
-        match alone(item).and_then(|item| positions.first(&item)) {
+    for (index, item) in stored_alone.iter().enumerate() {
+        match item.as_ref().and_then(|item| positions.first(item)) {
             Some(at) => in_order.push(&read[at]),
-            // The list is a tuple, or the item has a `HashSet`.
+            // The list is a tuple.
             None if read.len() == stored.len() && !ignores_order(place, read) => return Ok(read.iter().collect()),
-            None => return Err(Erasure::InChangedItem(place.item(index, item).path())),
+            None => return Err(Erasure::InChangedItem(place.item(index, &stored[index]).path())),
         }
     }
     Ok(in_order)
@@ -87,7 +95,7 @@ fn has_moved_items(read: &[Value], body: &[Value]) -> bool {
 /// True if the type has read two of the `items` in one way from both of their orders.
 fn ignores_order(place: &Place<'_>, items: &[Value]) -> bool {
     let Some(first) = items.first() else { return false };
-    let Some(other) = items.iter().find(|item| *item != first) else { return false };
+    let Some(other) = items.iter().find(|item| !is_same_in_any_order(item, first)) else { return false };
     (0..ORDER_EXPERIMENTS).any(|_| {
         let forwards = place.try_value(json!([first, other]));
         forwards.is_some() && forwards == place.try_value(json!([other, first]))

@@ -35,6 +35,7 @@ use crate::escape::{Escaped, shorten};
 use crate::object::update_body::BodyKind;
 use crate::object::{DecodeError, Resource};
 use alloc::string::String;
+use alloc::vec::Vec;
 use core::fmt;
 use hidden::HiddenData;
 use merge::{Defaults, Merge};
@@ -77,6 +78,8 @@ pub enum Erasure {
     WithoutVersion(String),
     /// The path of a value that a cache has dropped or changed, and that the body has as the cache does.
     FromCache(String),
+    /// The path of a value that hidden data keeps from changing as the program has changed it.
+    NotReadBack(String),
     /// The stored object does not fit the type, before or after the update.
     Undecodable(DecodeError),
 }
@@ -102,6 +105,12 @@ impl fmt::Display for Erasure {
                  a patch, or json! of the value if you mean to change that field",
                 Escaped(shorten(path))
             ),
+            Erasure::NotReadBack(path) => write!(
+                f,
+                "reads {} from stored data that it cannot write back, so this update cannot change it; add the field or \
+                 variant to the type, or send a patch",
+                Escaped(shorten(path))
+            ),
             Erasure::Undecodable(error) => write!(
                 f,
                 "cannot hold the stored object ({error}), so this update could erase fields; send a patch, or replace the \
@@ -123,7 +132,7 @@ pub struct Update<'a> {
     pub body_kind: BodyKind,
     /// Decodes JSON as the type of the body, and encodes it again.
     pub round_trip: RoundTrip<'a>,
-    /// The values at the body's version in those caches that can differ from the server.
+    /// The values that the body [may have come from](CachedCopy::may_be_source_of), in caches that can differ from the server.
     pub cached: &'a [CachedCopy],
 }
 
@@ -176,7 +185,10 @@ impl Update<'_> {
         let mut merged = self.merge_readably(&stored, &read, &body)?;
         kinds::clear_service_account_alias(self.resource, &stored, &mut merged);
         // Such a body is meant to replace whatever is stored, so it need not compete with concurrent writes.
-        let replaces_all = self.body_kind == BodyKind::OpenApi && merged == *self.body;
+        if self.subresource == "status" {
+            copy_member(&merged, &mut body, "spec");
+        }
+        let replaces_all = self.body_kind == BodyKind::OpenApi && merged == body;
         if version_of(self.body).is_none() && !replaces_all {
             self.refuse_hidden_data(&merged)?;
             let source = if kinds::allows_no_version(self.resource, self.subresource) { &stored } else { self.body };
@@ -202,7 +214,11 @@ impl Update<'_> {
         // An omitted default is required in a new struct or variant, or has another value there.
         let merged = Merge::new(Defaults::OmitIfReadBack).value(&root, Some(stored), read, body)?;
         // A kept member could clash with one of the body, and then the program could no longer read its object.
-        (self.round_trip)(&merged).map_err(Erasure::Undecodable)?;
+        let found = (self.round_trip)(&merged).map_err(Erasure::Undecodable)?;
+        // A type that does not read back its own values, such as one with the current time, shows nothing.
+        if is_same_in_any_order(&intended, body) && !is_same_in_any_order(&found, &intended) {
+            return Err(Erasure::NotReadBack(first_difference(&found, &intended).join(".")));
+        }
         Ok(merged)
     }
 
@@ -225,6 +241,19 @@ impl Update<'_> {
         let hidden = HiddenData::default().find(&Place::root(self.round_trip, merged), merged, &read);
         hidden.map_or(Ok(()), |path| Err(Erasure::WithoutVersion(path)))
     }
+}
+
+/// The names of the members that lead to the first difference between two values.
+fn first_difference<'a>(mut one: &'a Value, mut other: &'a Value) -> Vec<&'a str> {
+    let mut path = Vec::new();
+    while let Some((members, others)) = one.as_object().zip(other.as_object())
+        && let Some(name) = members.keys().chain(others.keys()).find(|it| !is_same_in_any_order(&one[it], &other[it]))
+    {
+        path.push(name.as_str());
+        one = &one[name];
+        other = &other[name];
+    }
+    path
 }
 
 /// Gives the object `to` the member `name` as `from` has it, or lacks it.

@@ -387,3 +387,56 @@ fn whole_object_without_a_version_gets_one_only_if_it_keeps_a_newer_field() {
     let expected = json!({"metadata": {"resourceVersion": "1"}, "data": "new", "newer": true});
     assert_eq!(update.complete(stored), Ok(expected));
 }
+
+#[test]
+fn status_without_a_version_gets_none_although_the_stored_spec_is_sent() {
+    let round_trip = |object: &Value| Ok(json!({"metadata": object["metadata"], "status": object["status"]}));
+    let body = &json!({"metadata": {}, "status": "new"});
+    let resource = &Resource::namespaced("apps", "v1", "deployments", "Deployment");
+    let body_kind = BodyKind::OpenApi;
+    let update = Update { resource, subresource: "status", body, body_kind, round_trip: &round_trip, cached: &[] };
+    let stored = json!({"metadata": {"resourceVersion": "1"}, "spec": {"n": 1}, "status": "old"});
+    assert_eq!(update.complete(stored), Ok(json!({"metadata": {}, "spec": {"n": 1}, "status": "new"})));
+}
+
+#[test]
+fn list_of_items_with_a_hash_set_is_written_in_the_programs_order() {
+    #[derive(Clone, Debug, PartialEq, Deserialize, Serialize)]
+    struct Rule {
+        verbs: std::collections::HashSet<u64>,
+        n: u64,
+    }
+    for seed in 0..500 {
+        let mut rng = crate::rng::Rng::new(seed);
+        let count = 2 + rng.below(3) as usize;
+        let at = rng.below(count as u64) as usize;
+        let edit = rng.below(4);
+        let mut rule = || Rule { verbs: (0..=rng.below(3).min(1)).collect(), n: rng.below(2) };
+        let stored = json!(Vec::from_iter((0..count).map(|_| rule())));
+        let mut expected = Vec::new();
+        let sent = update(&stored, |rules: &mut Vec<Rule>| {
+            match edit {
+                0 => rules.insert(at, rule()),
+                1 => rules.rotate_left(at),
+                2 => drop(rules.remove(at)),
+                _ => {}
+            }
+            expected.clone_from(rules);
+        });
+        assert_eq!(sent.map(|sent| Vec::<Rule>::deserialize(sent).unwrap()), Ok(expected), "seed {seed}: {stored}");
+    }
+}
+
+#[test]
+fn edit_that_the_type_would_not_read_back_is_refused() {
+    #[derive(Deserialize, Serialize, PartialEq, Eq, PartialOrd, Ord)]
+    enum Tier {
+        Gold,
+        #[serde(other)]
+        Unknown,
+    }
+    let stored = json!({"Premium": 1, "Gold": 2});
+    let remove = |tier| update(&stored, |quotas: &mut BTreeMap<Tier, u32>| _ = quotas.remove(&tier));
+    assert_eq!(remove(Tier::Gold), Ok(json!({"Premium": 1})));
+    assert_eq!(remove(Tier::Unknown), Err(Erasure::NotReadBack("spec.Unknown".into())));
+}

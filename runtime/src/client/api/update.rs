@@ -87,7 +87,7 @@ impl GuardedUpdate {
             body = decode_json(&request.body).map(canonical).map_err(|error| request.invalid(error))?;
             if subresource_to_read(&request.subresource).is_empty() {
                 cached = altered_caches::copies_for(&settings.server, request, body_type.encode);
-                cached.retain(|copy| version_of(&copy.value) == version_of(&body));
+                cached.retain(|copy| copy.may_be_source_of(&body));
             }
         }
         let request = request.clone();
@@ -129,8 +129,16 @@ impl GuardedUpdate {
             Ok(stored) => canonical(stored),
             // There is nothing to erase, and for some kinds an update creates the object.
             Err(error) if error.is_not_found() => return Ok(request),
+            Err(error) if error.kind() == ErrorKind::Forbidden && !self.cached.is_empty() => {
+                return Err(request.invalid(format_args!(
+                    "a transform or saved state may have dropped data from this object, so it must be read first; grant \
+                     `get`, or send a patch: {error}"
+                )));
+            }
             // Such a type lacks only the fields of a newer server, so a role without `get` keeps working, as in client-go.
-            Err(error) if error.kind() == ErrorKind::Forbidden && self.is_nearly_whole() => return Ok(request),
+            Err(error) if error.kind() == ErrorKind::Forbidden && self.body_kind == BodyKind::OpenApi => {
+                return Ok(request);
+            }
             // These kinds of error would say that the update may have been applied.
             Err(error) if error.is_outcome_unknown() || error.is_response_undecodable() => {
                 return Err(
@@ -159,9 +167,5 @@ impl GuardedUpdate {
         }
         self.has_added_version = version_of(&completed) != version_of(&self.body);
         Ok(request)
-    }
-
-    fn is_nearly_whole(&self) -> bool {
-        self.body_kind == BodyKind::OpenApi && self.cached.is_empty()
     }
 }

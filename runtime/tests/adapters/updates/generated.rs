@@ -163,6 +163,10 @@ fn update_of_a_cached_object_never_writes_what_the_cache_has_changed() {
                 _ => from_cache,
             };
             body.metadata.labels.insert("edited", "true");
+            // Some programs avoid conflicts in this way.
+            if rng.below(4) == 0 {
+                body.metadata.resource_version = Default::default();
+            }
             let mut expected = stored.clone();
             let edited = ["a", "b", "e"][rng.below(3) as usize].to_string();
             let value = match rng.below(3) {

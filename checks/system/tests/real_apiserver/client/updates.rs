@@ -100,8 +100,12 @@ fn secret_that_a_transform_has_emptied_is_not_written_back() {
         secret.metadata.labels = Some([("seen".into(), "true".into())].into());
         secret
     };
-    let error = api.update(&key, &labelled(Secret::clone(&cached))).unwrap_err();
-    assert!(error.is_not_sent() && error.to_string().contains("would erase data"), "{error}");
+    let mut without_version = Secret::clone(&cached);
+    without_version.metadata.resource_version = None;
+    for secret in [Secret::clone(&cached), without_version] {
+        let error = api.update(&key, &labelled(secret)).unwrap_err();
+        assert!(error.is_not_sent() && error.to_string().contains("would erase data"), "{error}");
+    }
     assert_eq!(api.update(&key, &labelled(api.get(&key).unwrap())).unwrap().data, before.data);
     factory.stop(PATIENCE).unwrap();
 }

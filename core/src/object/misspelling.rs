@@ -117,10 +117,12 @@ impl Misspellings {
             // With an alias, the struct itself rejects the field's name as a duplicate.
             let respelled = [&json[..key.start], field, &json[key.end..]].concat();
             if error_depth(&respelled) != Some(depth) {
+                // `rename_all` would turn `pod_ip` into `podIp`, which misses `podIP` and has no underscore to show that.
                 return Err(DecodeError::new(format_args!(
-                    "{}: the type ignores this key, and has left its field `{field}` unset; add #[serde(rename_all = \
-                     \"camelCase\")] or a rename, or a field for the key if it means something else",
-                    path.escape_debug()
+                    "{}: the type ignores this key, and has left its field `{field}` unset; add #[serde(rename = {:?})] \
+                     to the field, or a field for the key if it means something else",
+                    path.escape_debug(),
+                    &json[key]
                 )));
             }
         }
@@ -244,5 +246,11 @@ mod tests {
     fn error_names_the_key_and_the_field_also_if_the_value_would_not_fit() {
         let error = from_str::<Bucket>(r#"{"buckets": [{}, {"keepData": "yes"}]}"#).unwrap_err().to_string();
         assert!(error.starts_with("buckets[1].keepData: ") && error.contains("`keep_data`"), "{error}");
+    }
+
+    #[test]
+    fn error_advises_the_exact_key() {
+        let error = from_str::<Bucket>(r#"{"keepDATA": true}"#).unwrap_err().to_string();
+        assert!(error.contains(r#"#[serde(rename = "keepDATA")]"#), "{error}");
     }
 }

@@ -58,6 +58,11 @@ pub mod acked {
     }
 }
 
+/// What is known about API groups.
+pub mod groups {
+    pub use crate::object::resource::is_built_in_group;
+}
+
 /// The objects that a saved state keeps for consumers that have not finished with their changes.
 pub mod saved {
     pub use crate::store::checkpoint::history::history;

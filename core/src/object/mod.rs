@@ -49,7 +49,7 @@ mod owner;
 mod presized;
 pub(crate) mod projection;
 pub(crate) mod protobuf;
-mod resource;
+pub(crate) mod resource;
 mod string_map;
 mod tail;
 pub(crate) mod update_body;

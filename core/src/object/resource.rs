@@ -105,6 +105,29 @@ impl fmt::Display for Resource {
     }
 }
 
+/// The groups of kube-apiserver that have a dot in their name, as those of custom resources must.
+const BUILT_IN_GROUPS: [&str; 14] = [
+    "admissionregistration.k8s.io",
+    "apiextensions.k8s.io",
+    "apiregistration.k8s.io",
+    "certificates.k8s.io",
+    "coordination.k8s.io",
+    "discovery.k8s.io",
+    "events.k8s.io",
+    "flowcontrol.apiserver.k8s.io",
+    "networking.k8s.io",
+    "node.k8s.io",
+    "rbac.authorization.k8s.io",
+    "resource.k8s.io",
+    "scheduling.k8s.io",
+    "storage.k8s.io",
+];
+
+/// True for an API group of kube-apiserver itself.
+pub fn is_built_in_group(group: &str) -> bool {
+    !group.contains('.') || BUILT_IN_GROUPS.contains(&group)
+}
+
 /// Commonly watched built-in resources: API version, plural, kind, and whether they are namespaced.
 const BUILT_IN: &[(&str, &str, &str, &str, bool)] = &[
     ("", "v1", "bindings", "Binding", true),

@@ -8,11 +8,14 @@
 //!                                                    └─ 403 ──────► not installed; the objects may still exist
 //! ```
 //!
+//! A built-in kind has no CRD, and its objects stay in storage while its API is switched off. So they may still exist too.
+//!
 //! The informer's own version is always requested. While kube-apiserver starts, `/apis` can be incomplete, but a path that
 //! is not known yet gets 503.
 
 use super::failure::{Fault, reason};
 use crate::object::Resource;
+use crate::object::resource::is_built_in_group;
 use crate::selector::is_subdomain;
 use crate::wire::{Status, excerpt};
 use alloc::format;
@@ -143,7 +146,8 @@ impl InstallCheck {
                 self.sentinel = Sentinel::Groups(listed.clone());
                 let is_listed = listed.iter().any(|name| *name == resource.version);
                 let others = listed.into_iter().filter(|name| *name != resource.version);
-                self.steps.extend(self.has_objects.then_some(InstallRequest::Definition));
+                let needs_proof = self.has_objects && !is_built_in_group(&resource.group);
+                self.steps.extend(needs_proof.then_some(InstallRequest::Definition));
                 self.steps.extend(others.map(|name| InstallRequest::Version { name, is_listed: true }));
                 self.steps.push(InstallRequest::Version { name: resource.version.as_ref().into(), is_listed });
             }
@@ -175,7 +179,10 @@ impl InstallCheck {
                 return Finding::Failed(Fault { message, ..Fault::status(status) });
             }
         }
-        if self.steps.is_empty() { Finding::NotInstalled(Objects::None) } else { Finding::Continue }
+        if !self.steps.is_empty() {
+            return Finding::Continue;
+        }
+        Finding::NotInstalled(if self.has_objects { Objects::Unknown } else { Objects::None })
     }
 }
 

@@ -19,9 +19,11 @@ use super::exchange::Exchange;
 use super::failure::{Fault, reason};
 use super::tuning::Tuning;
 use super::{Effect, End, NotInstalled, Phase, Reflector, State};
+use crate::object::resource::is_built_in_group;
 use crate::time::{Deadline, Time};
 use crate::wire::{Body, Head, ItemKind, Status, Verb};
 use alloc::format;
+use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
@@ -215,11 +217,13 @@ impl Reflector {
         match objects {
             Objects::None | Objects::Deleted => presence.objects = 0,
             Objects::Unknown if is_newly_absent => {
-                let text = format!(
-                    "it is no longer served, but no deletion of its objects was seen, so they stay in the cache; allow \
-                     \"get\" on the CustomResourceDefinition {} to have that checked",
-                    self.config.resource
+                let resource = &self.config.resource;
+                let mut text = String::from(
+                    "it is no longer served, but no deletion of its objects was seen, so they stay in the cache",
                 );
+                if !is_built_in_group(&resource.group) {
+                    text += &format!("; allow \"get\" on the CustomResourceDefinition {resource} to have that checked");
+                }
                 self.report(now, Phase::Listing, not_found(&text), None);
             }
             Objects::Unknown => {}

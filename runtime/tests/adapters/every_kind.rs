@@ -254,6 +254,24 @@ fn eight_first_lists_run_at_once_and_a_drop_stops_them() {
 }
 
 #[test]
+fn kinds_that_fail_with_500_do_not_delay_the_others() {
+    on_runtime(|| {
+        let served = serve();
+        for number in 100..130 {
+            define(&served, number, &["v1"]);
+            served.with(|server, _| server.inject(Fault::fail(500).resource(&format!("thing{number}s")).always()));
+        }
+        define(&served, 200, &["v1"]);
+        let factory = fast_factory(&served, LONG, &Log::default());
+        let all = follow(&factory, |resource| resource.group == GROUP);
+        factory.start();
+        eventually("the last kind has synced", || all.lister(&GroupKind::new(GROUP, "Thing200")).is_some());
+        assert!(all.kinds().iter().any(|it| it.kind.kind() == "Thing123" && it.state == KindState::Listing));
+        block_on(factory.stop(LONG)).unwrap();
+    });
+}
+
+#[test]
 fn version_changes_beside_a_failing_one_only_if_the_present_one_is_not_served() {
     on_runtime(|| {
         let served_versions = Arc::new(Mutex::new(vec!["v1"]));

@@ -203,6 +203,25 @@ fn optional_objects_leave_the_cache_only_if_the_crd_is_gone() {
 }
 
 #[test]
+fn optional_objects_of_a_built_in_kind_stay_when_its_api_is_switched_off() {
+    const CLASSES: &str = "/apis/node.k8s.io/v1/runtimeclasses";
+    let mut config = optional(ListStrategy::Paged);
+    config.reflector.resource = Resource::namespaced("node.k8s.io", "v1", "runtimeclasses", "Widget");
+    let mut world = World::with(config, 7);
+    world.input(Input::Start);
+    world.respond(CLASSES, 200, &list("5", &[("a", "4")]));
+    world.head(200);
+    world.pass(2_000);
+    world.close();
+
+    world.respond(CLASSES, 404, PAGE);
+    world.respond("/apis", 200, &groups(&[]));
+    world.respond("/apis/node.k8s.io/v1", 404, PAGE);
+    assert!(world.changes().contains(&"NotInstalled"));
+    assert_eq!(world.stored().len(), 1);
+}
+
+#[test]
 fn optional_crd_request_is_named_in_its_timeout() {
     let mut world = World::with_cached_object();
     world.respond_as_if_absent();

@@ -4,30 +4,13 @@
 //! no schema, and does not compare values, which the server normalises. But a set says nothing about the order of a
 //! keyed list, about an empty one, or about the keys of a map that it has as a leaf. There the object itself is read.
 
+use super::is_built_in_group;
 use crate::fieldset::{FieldCursor, FieldSet, field_element, pair};
 use crate::json::{is_empty, items, managed_fields, members};
 use crate::view::{FieldsEntry, metadata, type_of};
 use alloc::string::String;
 use alloc::vec::Vec;
 use serde_json::Value;
-
-/// The groups of kube-apiserver that have a dot in their name, as those of custom resources must.
-const BUILT_IN_GROUPS: [&str; 14] = [
-    "admissionregistration.k8s.io",
-    "apiextensions.k8s.io",
-    "apiregistration.k8s.io",
-    "certificates.k8s.io",
-    "coordination.k8s.io",
-    "discovery.k8s.io",
-    "events.k8s.io",
-    "flowcontrol.apiserver.k8s.io",
-    "networking.k8s.io",
-    "node.k8s.io",
-    "rbac.authorization.k8s.io",
-    "resource.k8s.io",
-    "scheduling.k8s.io",
-    "storage.k8s.io",
-];
 
 /// How well the live object still matches the body that was last applied. Worse cases are greater.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -56,10 +39,6 @@ impl Coverage {
 
 pub(super) fn is_built_in(object: &Value) -> bool {
     is_built_in_group(type_of(object).group())
-}
-
-pub(crate) fn is_built_in_group(group: &str) -> bool {
-    !group.contains('.') || BUILT_IN_GROUPS.contains(&group)
 }
 
 /// The worst case among the fields of `body`, which `manager` has applied to `live`.

@@ -7,7 +7,7 @@
 //! The child belongs to whichever parent has that key, so a parent that is created again takes it over.
 
 use super::child::Options;
-use super::coverage::is_built_in_group;
+use super::is_built_in_group;
 use super::marker::{ANNOTATION, Marker, Origin};
 use super::parent::Parent;
 use super::retention::{Retention, is_workload};

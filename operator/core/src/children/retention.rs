@@ -1,6 +1,6 @@
 //! [`Retention`]: why a child that a complete reconcile has not applied may have to stay.
 
-use super::coverage::is_built_in_group;
+use super::is_built_in_group;
 use super::marker::{CREATE_ONLY_HASH, content_hash};
 use crate::json::{items, members, text};
 use alloc::string::String;

@@ -1,6 +1,7 @@
 //! Follows every kind that a function accepts, with one informer for each.
 //!
-//! **The user's copy of each readable kind converges to the server's, and loses an object only if that was deleted.**
+//! **The user's copy of each readable kind converges to the server's, and loses an object only if that was deleted, or
+//! its APIService was.**
 //!
 //! ```text
 //! discovery ─► Follower ─► one informer for each kind ─► Directory ───────► Feed ─► the user
@@ -50,7 +51,7 @@ pub enum KindState {
     Forbidden,
     /// Its requests have failed for 10 s, or it is no longer served and may still have objects. The cached ones stay.
     Failing,
-    /// It was removed from the server with its objects. Only a [`KindEvent`] has this state.
+    /// It is no longer served, or no longer accepted, and none of its objects are cached. Only a [`KindEvent`] has this state.
     Gone,
 }
 

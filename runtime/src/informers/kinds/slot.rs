@@ -122,8 +122,13 @@ impl<T: Send + Sync + 'static> Slot<T> {
     }
 
     /// True while its first list counts against the limit.
+    ///
+    /// A 500 is a fault of this kind, such as a conversion webhook that is down, and the others need not wait for it. After
+    /// a 429 or a refused connection they do, or all would list at once when the server recovers.
     pub(super) fn is_listing(&self, now: Time) -> bool {
-        matches!(&self.successor, Successor::Listing(informer) if !is_failing(&informer.0.status, now))
+        let Successor::Listing(informer) = &self.successor else { return false };
+        let status = &informer.0.status;
+        status.failure_code() != Some(500) && !is_failing(status, now)
     }
 
     /// `earlier` is the state that was published last, which a retry of the first list does not change.
@@ -133,7 +138,7 @@ impl<T: Send + Sync + 'static> Slot<T> {
             (Some(cache), _) if !cache.is_installed() || is_failing(&cache.0.status, now) => KindState::Failing,
             (Some(_), _) => KindState::Synced,
             (None, Successor::Postponed { state, .. }) => *state,
-            (None, Successor::Listing(_)) if !self.is_listing(now) => KindState::Failing,
+            (None, Successor::Listing(informer)) if is_failing(&informer.0.status, now) => KindState::Failing,
             (None, Successor::None | Successor::Queued(_) | Successor::Listing(_)) => {
                 earlier.unwrap_or(KindState::Listing)
             }

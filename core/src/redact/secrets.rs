@@ -19,7 +19,11 @@ const MAX_KEPT_BYTES: usize = 4096;
 
 /// The Secrets and the lists of Secrets that one reconcile has read or applied, as JSON.
 #[derive(Clone, Default)]
-pub struct FetchedSecrets(BTreeSet<Arc<[u8]>>);
+pub struct FetchedSecrets {
+    secrets: BTreeSet<Arc<[u8]>>,
+    /// Of the parent, its namespace and its children. They are shared, because each step of a reconcile takes a copy.
+    names: Arc<Vec<String>>,
+}
 
 /// A Secret, or a list of them. The metadata would cost more to parse than the data.
 #[derive(Default, Deserialize)]
@@ -58,7 +62,13 @@ pub(crate) fn values_to_keep(secret: &[u8]) -> Vec<u8> {
 impl FetchedSecrets {
     /// Adds a Secret, or a list of them.
     pub fn add(&mut self, json: &Arc<[u8]>) {
-        self.0.insert(Arc::clone(json));
+        self.secrets.insert(Arc::clone(json));
+    }
+
+    /// Adds the name of an object. A value within it, such as the host in a connection Secret, is no secret, and
+    /// removing it would hide which object a message is about.
+    pub fn add_name(&mut self, name: &str) {
+        Arc::make_mut(&mut self.names).push(name.into());
     }
 
     /// Removes each value, each of its lines, the passwords within it, and any part of it that `message` quotes, as a
@@ -68,14 +78,15 @@ impl FetchedSecrets {
             return;
         }
         let mut pieces: Vec<String> = Vec::new();
-        for bytes in self.0.iter().flat_map(|json| values(json)) {
+        for bytes in self.secrets.iter().flat_map(|json| values(json)) {
             let value = String::from_utf8_lossy(&bytes);
             let quoted = message.split(['"', '\'', '`', '\\']).filter(|part| value.contains(part));
             pieces.extend(quoted.chain(value.lines()).map(String::from));
             pieces.extend(passwords::within(&value));
             pieces.extend([format!("{bytes:?}"), STANDARD.encode(&bytes)]);
         }
-        pieces.retain(|piece| piece.trim().len() >= MIN_BYTES);
+        let is_public = |piece: &str| self.names.iter().any(|name| name.contains(piece));
+        pieces.retain(|piece| piece.trim().len() >= MIN_BYTES && !is_public(piece.trim()));
         *message = passwords::without_url_passwords(&without_values(message, &pieces.into()));
     }
 
@@ -83,7 +94,7 @@ impl FetchedSecrets {
     /// a host name that the reconciler reads back.
     pub fn redact_edit(&self, before: &Value, after: &mut Value) {
         match after {
-            _ if self.0.is_empty() || before == after => {}
+            _ if self.secrets.is_empty() || before == after => {}
             Value::String(text) if text.contains(", expected ") => self.redact(text),
             Value::Array(items) => {
                 for (index, item) in items.iter_mut().enumerate() {
@@ -107,7 +118,7 @@ mod tests {
     fn secrets() -> FetchedSecrets {
         let [password, config, flag] = ["hunter2\n", r#"{"port": "s3cr3t"}"#, "1"].map(|text| STANDARD.encode(text));
         let secret = json!({"data": {"password": password, "config": config, "flag": flag}});
-        FetchedSecrets([secret.to_string().as_bytes().into()].into())
+        FetchedSecrets { secrets: [secret.to_string().as_bytes().into()].into(), ..FetchedSecrets::default() }
     }
 
     #[test]

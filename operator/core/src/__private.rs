@@ -6,7 +6,7 @@ pub mod children {
         Apply, ApplyMode, ApplyRequest, ApplyResponse, ApplyStep, CacheEntry, ChildMemory, Deletion, Dependents,
         Desired, DistantChild, ImmutableField, NAMESPACES, Parent, PatchFormat, PlannedWrite, Purpose, Refusal,
         Setting, built_in_immutable_fields, can_be_child, check_distant_kind, distant_index_value,
-        immutable_fields_in_schema, is_child_of, is_prunable_child_of, is_shared, ownerless_index_value, secret_json,
+        immutable_fields_in_schema, is_child_of, is_prunable_child_of, is_shared, note_secrets, ownerless_index_value,
         shared_managers, unlocated_parent,
     };
 }

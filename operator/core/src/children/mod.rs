@@ -76,7 +76,7 @@ pub use apply::{ApplyRequest, ApplyResponse, ApplyStep, CacheEntry};
 pub use candidates::can_be_child;
 pub use child::{Child, Dependents, IntoChild};
 pub(crate) use churn::{Churn, Stability};
-pub(crate) use coverage::{count_owned_fields, is_built_in_group};
+pub(crate) use coverage::count_owned_fields;
 pub(crate) use created::CreatedChildren;
 pub use deletion::Deletion;
 pub(crate) use deletion::Proof;
@@ -88,6 +88,7 @@ pub(super) use former_parent::parent_name;
 pub use former_parent::unlocated_parent;
 pub use immutable::table::built_in_immutable_fields;
 pub use immutable::{ImmutableField, immutable_fields_in_schema};
+pub(crate) use informer_core::__private::groups::is_built_in_group;
 pub(crate) use leftover::{Leftover, Prunable};
 pub(super) use marker::{OWN_ANNOTATIONS, content_hash};
 pub use marker::{is_child_of, is_prunable_child_of};
@@ -103,7 +104,7 @@ pub(crate) use retention::{
     Retention, is_workload, may_name, mentioned_secrets, mentions, names_configuration, required_secrets, requires,
 };
 pub(crate) use rival::Rival;
-pub use secret::secret_json;
+pub use secret::note_secrets;
 pub(crate) use selector::pod_selector;
 pub(crate) use shared::{SharedFields, SharedStep};
 pub use shared::{is_shared, shared_managers};

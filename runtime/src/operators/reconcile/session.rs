@@ -10,7 +10,7 @@ use super::run::{ActiveRun, Describe, RunState};
 use super::state::OperatorState;
 use crate::base::error::Error;
 use crate::base::sync::Arc;
-use informer_operator::__private::children::{Parent, is_shared, secret_json};
+use informer_operator::__private::children::{Parent, is_shared, note_secrets};
 use informer_operator::__private::reconcile::{
     ApplyChild, Failure, Machine, Procedure, ShareFields, Step, StepContext,
 };
@@ -92,9 +92,7 @@ impl Session {
 
     pub(crate) async fn apply(&self, child: Child, is_parent_alive: bool) -> Result<AppliedChild, Error> {
         let Session { state, parent, .. } = self;
-        if let Some(json) = secret_json(&child) {
-            self.run.traffic.lock().secrets.add(&json);
-        }
+        note_secrets(&child, parent, &mut self.run.traffic.lock().secrets);
         let child = if is_shared(&child) {
             self.drive(|machine| ShareFields::start(machine, child)).await?
         } else {

@@ -70,6 +70,22 @@ fn password_in_a_drivers_error_is_removed() {
     assert_no_route_leaks(&Site::simulated());
 }
 
+#[test]
+fn names_of_the_parent_and_its_children_stay_although_an_applied_secret_has_them() {
+    let site = Site::simulated();
+    let _running = site.run(&site.operator().controller(|dbs: Controller<Db>| {
+        dbs.manages_kind::<Secret>().manages_kind::<Service>().reconcile(|db, cx| async move {
+            let data = json!({"database": "orders", "host": "primary", "password": "orders-barley"});
+            let secret = json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "a"}, "stringData": data});
+            cx.apply_child(&db, secret).await?;
+            cx.apply_child(&db, service("primary")).await?;
+            Err("primary refuses orders-barley for orders".into())
+        })
+    }));
+    site.create("orders", json!({}));
+    site.await_ready("orders", "primary refuses <redacted> for orders");
+}
+
 mod live {
     use super::*;
 

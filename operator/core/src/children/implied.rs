@@ -117,9 +117,10 @@ impl Desired {
         }
     }
 
-    /// True for the `policyTypes` of a NetworkPolicy with released egress. They are the only way to deny all egress.
-    pub(super) fn goes_with_released_egress(&self, path: &[&str]) -> bool {
-        path == POLICY_TYPES && is_network_policy(self.body()) && self.releases_any_of(&["spec", "egress"])
+    /// True for `policyTypes` that restrict the released egress of a NetworkPolicy. That is the only way to deny it all.
+    pub(super) fn restricts_released_egress(&self, path: &[&str], value: &Value) -> bool {
+        let is_types = path == POLICY_TYPES && is_network_policy(self.body());
+        is_types && restricts_egress(value) && self.releases_any_of(&["spec", "egress"])
     }
 
     pub(super) fn is_exact_at(&self, path: &[&str]) -> bool {

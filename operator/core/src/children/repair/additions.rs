@@ -6,7 +6,7 @@
 //! | The value | Is |
 //! |---|---|
 //! | is released | kept |
-//! | is the `policyTypes` of a policy with released egress, and switches off none of our rules | kept |
+//! | is the `policyTypes` of a policy with released egress, and has both types | kept |
 //! | is still ours, because we have stated it before | left to the apply, if one follows |
 //! | cannot be a default: its kind [has none there](is_never_default), or it is a further item in a list that we state | an addition |
 //! | has another owner | an addition, or a default that was recorded with that client's write, as in a restore |
@@ -168,7 +168,7 @@ impl Finder<'_> {
 
         let live = place.at.live;
         let has_no_default = is_never_default(self.desired.body(), self.object, &path, live);
-        if !has_no_default && self.desired.goes_with_released_egress(&path) {
+        if !has_no_default && self.desired.restricts_released_egress(&path, live) {
             return;
         }
         let is_wholly_exact = is_exact && !released.iter().any(|field| field.is_within(&path));

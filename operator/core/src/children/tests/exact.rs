@@ -14,7 +14,9 @@ fn policies() -> Server {
 }
 
 fn add_defaults(policy: &mut Value) {
-    for (name, default) in [("podSelector", json!({})), ("policyTypes", json!(["Ingress"]))] {
+    let types =
+        if policy["spec"]["egress"].get(0).is_some() { json!(["Ingress", "Egress"]) } else { json!(["Ingress"]) };
+    for (name, default) in [("podSelector", json!({})), ("policyTypes", types)] {
         if policy["spec"][name].is_null() {
             policy["spec"][name] = default;
         }
@@ -73,6 +75,16 @@ fn exact_is_no_default_for_released_or_create_only_fields() {
     server.apply(policy().release("/spec/egress")).unwrap();
     server.apply(policy()).unwrap();
     assert!(!is_open(&server));
+}
+
+#[test]
+fn policy_types_cannot_switch_off_the_initial_rules_of_released_egress() {
+    let mut server = policies();
+    let child = server.child(json!({"spec": {"egress": [{"ports": [{"port": 53}]}]}})).release("/spec/egress");
+    server.apply(child.clone()).unwrap();
+    server.edit(json!({"spec": {"policyTypes": ["Ingress"]}}));
+    server.apply(child).unwrap();
+    assert_eq!(server.child["spec"]["policyTypes"], json!(["Ingress", "Egress"]));
 }
 
 #[test]

@@ -4,7 +4,7 @@
 //! SavingReport ─► Rereading ─┬─► ReadingSchemas ─► RecordingInstallation ─► AddingFinalizer ─► RetiringFinalizers
 //!                            │                                               ─► ReadingNotes ─► RewritingNotes
 //!                            └─ the parent is leaving ─► FindingFinalizers ─► ReportingFinalizers, WarningOfDeletion
-//!                                                                                or RestoringFinalizer
+//!                                                                                or RestoringRecord ─► RestoringFinalizer
 //! ```
 //!
 //! `ReadingNamespace` ends both paths if the parent may have children elsewhere.
@@ -87,6 +87,8 @@ enum State<'a> {
     ReportingFinalizers(Box<WriteReport<'a>>),
     /// An Event says that a deleted parent waits for another installation.
     WarningOfDeletion,
+    /// The installation is recorded on this deselected parent, before it gets its finalizer back.
+    RestoringRecord(Obj<DynamicObject>),
     /// The edit that has deselected the parent has also removed the finalizer, which its deletion will need.
     RestoringFinalizer,
     Done,
@@ -176,9 +178,12 @@ impl<'a> Begin<'a> {
         if is_left_to_other(machine, &live) {
             return leave_to_other_installation(machine, &live);
         }
-        let policy = &machine.rules.policy;
-        if let Some(name) = policy.finalizer.clone().filter(|_| policy.defers_cleanup(machine.parent.is_terminating)) {
-            return machine.send(Request::AddFinalizer { parent: live, name, note: None }, State::RestoringFinalizer);
+        if machine.rules.policy.defers_cleanup(machine.parent.is_terminating) {
+            // An edit that removes the finalizer, such as `kubectl replace`, mostly removes the record too.
+            return match recording(machine, &live) {
+                Some(request) => machine.send(request, State::RestoringRecord(live)),
+                None => restore_finalizer(machine, live),
+            };
         }
         if has_own_finalizer(machine, &live) {
             // From now on, removing the finalizer by hand means to skip the cleanup.
@@ -303,13 +308,7 @@ impl Procedure for Begin<'_> {
                     self.record_installation(machine)?
                 }
                 State::RecordingInstallation => {
-                    match ready!(machine.response()) {
-                        // The parent may be someone else's object, which a role or a policy protects.
-                        Err(failure) if failure.is_forbidden() || failure.is(ErrorClass::Rejected) => {
-                            report_missing_record(machine, &failure);
-                        }
-                        response => self.recorded = Some(dynamic(&response?, &machine.rules.parents)?),
-                    }
+                    self.recorded = ready!(recorded_parent(machine))?;
                     self.add_finalizer(machine, true)?
                 }
                 &mut State::AddingFinalizer { has_note } => match ready!(machine.response()) {
@@ -342,6 +341,10 @@ impl Procedure for Begin<'_> {
                 },
                 State::ReportingFinalizers(write) => ready!(write.advance(machine)).map(|_| State::Done)?,
                 State::WarningOfDeletion => ready!(machine.completion()).map(|()| State::Done)?,
+                State::RestoringRecord(live) => {
+                    let recorded = ready!(recorded_parent(machine))?;
+                    restore_finalizer(machine, recorded.unwrap_or_else(|| live.clone()))
+                }
                 State::RestoringFinalizer => ready!(machine.completion()).map(|()| defer_cleanup(machine))?,
                 State::Done if needs_namespace(machine) => machine.send(Request::GetNamespace, State::ReadingNamespace),
                 State::Done => return Poll::Ready(self.finish(machine)),
@@ -377,6 +380,23 @@ fn is_outdated_canary(machine: &Machine<'_>, cached: &dyn Cached) -> bool {
 fn has_own_finalizer(machine: &Machine<'_>, parent: &dyn Cached) -> bool {
     let present = parent.finalizers();
     machine.rules.policy.finalizers().any(|own| present.contains(&own.as_str()))
+}
+
+/// The response to the write that records the installation, or `None` if that write is not allowed.
+fn recorded_parent(machine: &mut Machine<'_>) -> StepResult<Option<Obj<DynamicObject>>> {
+    Poll::Ready(match ready!(machine.response()) {
+        // The parent may be someone else's object, which a role or a policy protects.
+        Err(failure) if failure.is_forbidden() || failure.is(ErrorClass::Rejected) => {
+            report_missing_record(machine, &failure);
+            Ok(None)
+        }
+        response => dynamic(&response?, &machine.rules.parents).map(Some),
+    })
+}
+
+fn restore_finalizer<'a>(machine: &mut Machine<'_>, parent: Obj<DynamicObject>) -> State<'a> {
+    let Some(name) = machine.rules.policy.finalizer.clone() else { return State::Done };
+    machine.send(Request::AddFinalizer { parent, name, note: None }, State::RestoringFinalizer)
 }
 
 /// Goes on to prune the children of a deselected parent, and leaves its cleanup to its deletion.

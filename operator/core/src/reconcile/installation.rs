@@ -62,7 +62,7 @@ pub(super) fn obeyed_installation<'a>(machine: &Machine<'a>) -> Option<&'a Insta
     machine.rules.installation.as_ref().filter(|_| machine.run.is_deselected()).filter(is_known)
 }
 
-/// The request that records this installation on a selected `parent`, if one is due.
+/// The request that records this installation on `parent`, if one is due.
 pub(super) fn recording(machine: &mut Machine<'_>, parent: &dyn Cached) -> Option<Request> {
     let rules = machine.rules;
     let ours = rules.installation.as_ref().filter(|_| !machine.run.is_plan())?;
@@ -74,7 +74,7 @@ pub(super) fn recording(machine: &mut Machine<'_>, parent: &dyn Cached) -> Optio
         machine.run_after(ours.other(|name| parent.annotation(name)).map(|_| delay));
         return None;
     }
-    // The version shows that the parent is still selected.
+    // The version shows that nothing has changed which installation the parent belongs to.
     let (_, version) = parent.identity();
     let annotations = Value::from_iter(ours.annotations().map(|name| (name, ours.record.as_str())));
     let metadata = json!({"resourceVersion": version.as_str(), "annotations": annotations});

@@ -229,6 +229,29 @@ fn mistyped_class_runs_no_cleanup() {
     assert_mistyped_class_runs_no_cleanup(&Site::simulated());
 }
 
+fn assert_replaced_parent_stays_with_its_installation(site: &Site) {
+    let cleanups = Cleanups::default();
+    let blue = install(site, "blue", "a", &cleanups);
+    site.create("db", json!({"class": "a"}));
+    site.await_ready("db", "True Ready");
+    let replacement = json!({"metadata": {"finalizers": null, "annotations": null}, "spec": {"class": "A"}});
+    site.cluster.patch("dbs", &site.key("db"), &replacement).unwrap();
+    until("the finalizer", || site.get("dbs", "db")["metadata"]["finalizers"] == json!([FINALIZER]));
+    blue.stop().unwrap();
+
+    site.cluster.delete("dbs", &site.key("db")).unwrap();
+    let green = install(site, "green", "b", &cleanups);
+    settle(site, &[&green]);
+    let _blue = install(site, "blue", "a", &cleanups);
+    until("the deletion", || site.get("dbs", "db").is_null());
+    assert_eq!(cleanups.all(), ["blue: db"]);
+}
+
+#[test]
+fn replaced_parent_stays_with_its_installation() {
+    assert_replaced_parent_stays_with_its_installation(&Site::simulated());
+}
+
 #[test]
 fn living_parent_of_another_operators_kind_is_cleaned_up_when_it_leaves() {
     let site = Site::simulated();
@@ -414,6 +437,12 @@ mod live {
     #[ignore = "needs a live cluster"]
     fn two_installations_leave_each_others_parents_alone() {
         assert_installations_leave_each_other_alone(&Site::live("installed-twice"));
+    }
+
+    #[test]
+    #[ignore = "needs a live cluster"]
+    fn replaced_parent_stays_with_its_installation() {
+        assert_replaced_parent_stays_with_its_installation(&Site::live("replaced-parent"));
     }
 
     #[test]

@@ -22,7 +22,10 @@ impl Position {
     pub(super) fn of(parent: &Candidate, rules: &RolloutRules) -> Self {
         let revision = rules.revision();
         let has_completed_revision = parent.completed() == Some(revision);
-        let is_unproven = parent.state.as_ref().is_some_and(|state| state.notes.has_unproven_children());
+        // A held parent gets no slot in which it could finish its turn, and its edits would wait for ever.
+        let is_unproven = parent.state.as_ref().is_some_and(|state| {
+            state.notes.failed_in_earlier_slot || state.notes.has_unfinished_turn && !parent.is_held()
+        });
         match parent.state.as_ref().filter(|state| state.phase.is_changing()) {
             Some(_) if parent.is_released_for(revision) => Position::Released,
             Some(turn) if turn.target == revision => Position::Upgrading(turn.phase),

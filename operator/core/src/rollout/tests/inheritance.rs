@@ -148,3 +148,18 @@ fn revision_that_has_never_worked_is_no_way_back() {
         }
     }
 }
+
+#[test]
+fn held_parent_gets_its_edits_after_a_rollback_to_the_revision_of_its_unfinished_turn() {
+    let mut case = Fixture::new("v1").at("v2");
+    assert!(case.decide(change()).is_allowed);
+    case.annotate("hold");
+    case = case.at("v3");
+    case.children[0].is_ready = true;
+    case.set_ready("True", "Ready");
+    assert!(!case.decide(change()).is_allowed);
+    assert_eq!(case.state().phase, RolloutPhase::Held);
+
+    case = case.at("v2");
+    assert!(case.decide(change()).is_allowed);
+}

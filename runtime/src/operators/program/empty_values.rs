@@ -3,7 +3,7 @@
 //! A second apply of the manifests must change nothing. Generators write members such as `shortNames: []`, which a
 //! deployer then misses in the installed CRD at every comparison.
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 /// These keywords of a schema hold data, in which an empty value has a meaning.
 const DATA: [&str; 2] = ["default", "example"];
@@ -27,7 +27,7 @@ pub(super) fn remove_from(definition: &mut Value) {
     let Some(members) = definition.as_object_mut() else { return };
     members.retain(|name, _| name != "status");
     if let Some(Value::Object(metadata)) = members.get_mut("metadata") {
-        metadata.retain(|_, value| !value.is_null());
+        metadata.retain(|_, value| !value.is_null() && *value != json!({}) && *value != json!([]));
     }
     remove_below(&mut definition["spec"]);
 }
@@ -66,7 +66,6 @@ fn is_omitted(name: &str, value: &Value) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use serde_json::json;
 
     #[test]
     fn empty_values_with_a_meaning_stay() {
@@ -79,7 +78,9 @@ mod tests {
         schema["properties"]["nullable"] = json!({"nullable": false, "default": null});
         let definition = |schema| json!({"spec": {"versions": [{"schema": {"openAPIV3Schema": schema}}]}});
         let mut printed = definition(schema);
+        printed["metadata"] = json!({"name": "a", "labels": {}, "finalizers": []});
         remove_from(&mut printed);
-        assert_eq!(printed, definition(kept));
+        assert_eq!(printed["metadata"], json!({"name": "a"}));
+        assert_eq!(printed["spec"], definition(kept)["spec"]);
     }
 }

@@ -77,16 +77,19 @@ impl FetchedSecrets {
         if message.is_empty() {
             return;
         }
+        let is_public = |piece: &str| self.names.iter().any(|name| name.contains(piece.trim()));
         let mut pieces: Vec<String> = Vec::new();
         for bytes in self.secrets.iter().flat_map(|json| values(json)) {
             let value = String::from_utf8_lossy(&bytes);
+            if is_public(&value) {
+                continue;
+            }
             let quoted = message.split(['"', '\'', '`', '\\']).filter(|part| value.contains(part));
             pieces.extend(quoted.chain(value.lines()).map(String::from));
             pieces.extend(passwords::within(&value));
             pieces.extend([format!("{bytes:?}"), STANDARD.encode(&bytes)]);
         }
-        let is_public = |piece: &str| self.names.iter().any(|name| name.contains(piece));
-        pieces.retain(|piece| piece.trim().len() >= MIN_BYTES && !is_public(piece.trim()));
+        pieces.retain(|piece| piece.trim().len() >= MIN_BYTES && !is_public(piece));
         *message = passwords::without_url_passwords(&without_values(message, &pieces.into()));
     }
 
@@ -147,6 +150,18 @@ mod tests {
         let mut message = message.into();
         secrets.redact(&mut message);
         message
+    }
+
+    #[test]
+    fn value_within_a_name_stays_and_one_that_contains_a_name_does_not() {
+        let mut secrets = FetchedSecrets::default();
+        secrets.add_name("orders-primary");
+        for value in ["orders", "primary\n", "orders-barley", "postgres://orders-primary/shop"] {
+            secrets.add(&holding(value).to_string().as_bytes().into());
+        }
+        let mut message = r#"Service "orders-primary" of orders refuses orders-barley"#.into();
+        secrets.redact(&mut message);
+        assert_eq!(message, r#"Service "orders-primary" of orders refuses <redacted>"#);
     }
 
     #[test]

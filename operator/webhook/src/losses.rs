@@ -25,7 +25,7 @@ type Values<'a> = BTreeMap<Path, Vec<&'a Value>>;
 /// A field that does not come back.
 pub(crate) struct LostField {
     pub(crate) path: Path,
-    /// The outermost value around the field of which nothing comes back, such as a whole map. Otherwise the field itself.
+    /// The outermost value around the field of which at most a default comes back, such as a whole map. Otherwise the field itself.
     pub(crate) extent: Path,
 }
 
@@ -59,7 +59,10 @@ pub(crate) fn lost_fields(
         let has_changed = || !HashSet::<&&Value>::from_iter(sent.iter()).is_subset(&HashSet::from_iter(&found[path]));
         has_fewer(&found) || has_changed() && found_in_bare.as_ref().is_some_and(has_fewer)
     });
-    let extent = |path: &Path| path.prefixes().find(|outer| !found.contains_key(outer)).unwrap_or_else(|| path.clone());
+    let extent = |path: &Path| {
+        let kept = found_in_bare.as_ref().unwrap_or(&found);
+        path.prefixes().find(|outer| !kept.contains_key(outer)).unwrap_or_else(|| path.clone())
+    };
     expected.into_keys().map(|path| LostField { extent: extent(&path), path }).collect()
 }
 
@@ -68,7 +71,7 @@ fn collect_data<'a>(value: &'a Value, schema: &Value, path: &Path, values: &mut 
     if is_implied(value, schema) {
         return;
     }
-    if lacks_part_of(value, &schema["default"]) {
+    if lacks_part_of_default(value, schema) {
         values.entry(path.clone()).or_default().push(value);
     }
     match value {
@@ -88,11 +91,18 @@ fn collect_data<'a>(value: &'a Value, schema: &Value, path: &Path, values: &mut 
     }
 }
 
-/// True for a list or an object to which `default` would add something if it took its place.
-fn lacks_part_of(value: &Value, default: &Value) -> bool {
-    match (value, default) {
+/// True for a list or an object to which the schema's default would add data if it took its place.
+fn lacks_part_of_default(value: &Value, schema: &Value) -> bool {
+    let is_data = |name: &str, member: &Value| {
+        let mut data = Values::new();
+        collect_data(member, member_schema(schema, name).unwrap_or(&Value::Null), &Path::default(), &mut data);
+        !data.is_empty()
+    };
+    match (value, &schema["default"]) {
         (Value::Array(items), Value::Array(defaults)) => defaults.iter().any(|item| !items.contains(item)),
-        (Value::Object(members), Value::Object(defaults)) => defaults.keys().any(|name| !members.contains_key(name)),
+        (Value::Object(members), Value::Object(defaults)) => {
+            defaults.iter().any(|(name, member)| !members.contains_key(name) && is_data(name, member))
+        }
         _ => false,
     }
 }

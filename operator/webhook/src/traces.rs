@@ -51,9 +51,12 @@ struct Trace {
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 enum TraceKind {
-    /// A number, a string or an empty object. A string also has the trace of each earlier one that it starts or ends with.
+    /// A number, a string or an empty object.
     Value,
-    /// Most edits of a path or an image keep some words. But a word such as `5` also recurs by chance.
+    /// A string, or an earlier one that it starts or ends with.
+    Affix,
+    /// A word of a string, or an affix that starts with a digit. Most edits of a path or an image keep some words. But a
+    /// word such as `5` also recurs by chance.
     Word,
     /// With only two values, a boolean often seems to have moved.
     Flag,
@@ -138,8 +141,10 @@ impl Item {
                 add(hash(value), if value.is_boolean() { TraceKind::Flag } else { TraceKind::Value });
                 continue;
             };
-            for whole in earlier.at_ends_of(field, text).chain([text]) {
-                add(hash(whole), TraceKind::Value);
+            add(hash(text), TraceKind::Value);
+            for affix in earlier.at_ends_of(field, text).chain([text]) {
+                let is_number = affix.starts_with(|it: char| it.is_ascii_digit());
+                add(hash(affix), if is_number { TraceKind::Word } else { TraceKind::Affix });
             }
             let mut previous = None;
             for word in text.to_lowercase().split(|it: char| !it.is_alphanumeric()).filter(|it| !it.is_empty()) {
@@ -156,12 +161,12 @@ impl Item {
     /// Compares how many fields speak for `own` and for `rival`. A value that `successor`, at the rival's position,
     /// still has does not speak for the rival.
     ///
-    /// The name outweighs any words. Against whole values it only breaks a tie, because a mutator that numbers its items
+    /// The name outweighs any words. Against values and affixes it only breaks a tie, because a mutator that numbers its items
     /// leaves each name in its place.
     fn is_closer_to(&self, own: &Item, rival: &Item, successor: &Item) -> bool {
         let has_own_name = self.name == own.name && self.name != rival.name;
-        let all = [TraceKind::Value, TraceKind::Word];
-        let rival_kinds: &[TraceKind] = if has_own_name { &[TraceKind::Value] } else { &all };
+        let all = [TraceKind::Value, TraceKind::Affix, TraceKind::Word];
+        let rival_kinds: &[TraceKind] = if has_own_name { &[TraceKind::Value, TraceKind::Affix] } else { &all };
         let for_rival = self.count_fields_shared_with(rival, &[own, successor], rival_kinds);
         let for_own = self.count_fields_shared_with(own, &[rival], &all);
         for_own > for_rival || for_own == for_rival && has_own_name
@@ -187,10 +192,15 @@ impl<'a> EarlierStrings<'a> {
         strings
     }
 
-    /// The shorter strings of `field` with which `text` starts or ends.
+    /// The shorter strings of `field` with which `text` starts or ends. `x:1.20` does not start with `x:1.2`.
     fn at_ends_of<'t>(&self, field: u64, text: &'t str) -> impl Iterator<Item = &'t str> {
+        let splits_number = move |at: usize| text.as_bytes()[at - 1..=at].iter().all(u8::is_ascii_digit);
         self.0.range((field, 0)..(field, text.len())).flat_map(move |(&(_, length), strings)| {
-            let ends = [text.get(..length), text.get(text.len() - length..)];
+            let rest = text.len() - length;
+            let ends = [
+                text.get(..length).filter(|_| !splits_number(length)),
+                text.get(rest..).filter(|_| !splits_number(rest)),
+            ];
             ends.into_iter().flatten().filter(move |end| strings.contains(end))
         })
     }

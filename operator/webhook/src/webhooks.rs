@@ -121,7 +121,7 @@ impl Webhooks {
     ///   of a string does not count as a change.
     /// - **It looks moved.** It has gained a value that another item has lost, and has kept no more of what told the two
     ///   apart. That can be a string with a new prefix or suffix. Among items of one name, or without names, it can also be
-    ///   a word of a string. Booleans count only if nothing else tells the items apart.
+    ///   a word of a string, or a number with a new unit. Booleans count only if nothing else tells the items apart.
     /// - **It could be another item of its name**, or another item without a name: nothing that it has kept tells them
     ///   apart, and one of them was added or removed, or the list is a set.
     ///

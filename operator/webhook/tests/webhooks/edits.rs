@@ -294,7 +294,11 @@ fn uniquely_named_items_are_admitted_if_only_words_pass_between_them() {
 
 /// Gives the items paths that have the same words, or that are each other's prefixes.
 fn give_similar_paths(list: &mut List) {
-    let mut paths = vec!["/", "/*", "/a", "/A", "/a-b", "/a/b", "a.io", "*.a.io", "20", "200", "é"];
+    let mut paths = vec!["/", "/*", "/a", "/A", "/a-b", "/a/b", "a.io", "*.a.io", "é"];
+    // A name outweighs a number that gets a unit.
+    if list.names.len() < 2 {
+        paths.extend(["20", "200"]);
+    }
     for item in &mut list.items {
         item.mount.path = paths.swap_remove(list.rng.below(paths.len() as u64) as usize).into();
         item.mount.source = None;
@@ -322,6 +326,40 @@ fn extended_strings_without_distinct_words_keep_their_unknown_fields_in_a_move_o
         extend_paths(list)
     };
     check_from(give_similar_paths, change, Result::is_ok);
+}
+
+#[test]
+fn shifted_items_with_nested_paths_keep_their_unknown_fields_or_are_refused() {
+    let change = |list: &mut List| {
+        let names = Vec::from_iter(list.items.iter().map(|item| item.mount.name.clone()));
+        if list.items.len() > 1 {
+            list.items.remove(0);
+        }
+        for (item, name) in list.items.iter_mut().zip(names) {
+            item.mount.name = name;
+        }
+        list.edit(Edit::Toggle);
+        list.insert(list.items.len());
+        "list"
+    };
+    check_from(give_similar_paths, change, Result::is_ok);
+}
+
+#[test]
+fn uniquely_named_items_are_admitted_if_a_number_starts_with_anothers_old_one() {
+    let set_paths = |list: &mut List, paths: [&str; 5]| {
+        let first = list.rng.below(5) as usize;
+        for (at, item) in list.items.iter_mut().enumerate() {
+            item.mount.name = Some(format!("n{at}"));
+            item.mount.path = paths[(first + at) % 5].into();
+            item.mount.source = None;
+        }
+    };
+    let change = |list: &mut List| {
+        set_paths(list, ["100m", "1.5", "x:1.20", "250m", "2Gi"]);
+        "list"
+    };
+    check_from(|list| set_paths(list, ["1", "2", "x:1.2", "50m", "5"]), change, |result| *result == Ok(true));
 }
 
 /// An edit can move any item of a set, so positions alone confirm nothing there.

@@ -131,11 +131,17 @@ fn field_that_a_served_version_erases_is_refused_and_an_object_that_has_it_stays
     let only_in_v1 = json!({
         "priority": {"type": "integer"}, "replicas": {"type": "integer", "default": 1},
         "selector": {"type": "object", "additionalProperties": {"type": "string"}},
+        "labels": {"type": "object", "additionalProperties": {"type": "string"}, "default": {}},
         "zones": {"type": "array", "items": {"type": "string"}, "default": ["a", "b"]},
+        "retry": {"type": "object", "default": {"after": null, "times": 0}, "properties": {
+            "after": {"type": "string", "nullable": true}, "times": {"type": "integer"},
+        }},
     });
     let definition = crd("v1", &only_in_v1, &json!({"limit": {"type": "string", "default": "1Gi"}}));
     cluster.apply(&definition.to_string()).unwrap();
-    cluster.apply(&new_queue("old", json!({"priority": 3, "selector": {"a": "1"}})).to_string()).unwrap();
+    let old =
+        json!({"priority": 3, "selector": {"a": "1"}, "labels": {"a": "1"}, "zones": ["a", "b", "c"], "retry": {}});
+    cluster.apply(&new_queue("old", old).to_string()).unwrap();
     let normalise = |object: &mut Value| {
         if object["spec"]["limit"] == "1024Mi" {
             object["spec"]["limit"] = "1Gi".into();
@@ -152,10 +158,12 @@ fn field_that_a_served_version_erases_is_refused_and_an_object_that_has_it_stays
         assert!(error.contains(&format!("spec.{field} of this Queue would be lost")), "{error}");
         assert!(error.contains("v1beta1") && error.contains("move_to_annotation"), "{error}");
     }
-    assert_eq!(create("new", json!({"replicas": 1, "limit": "1024Mi"})).unwrap(), "");
+    assert_eq!(create("new", json!({"replicas": 1, "limit": "1024Mi", "retry": {}})).unwrap(), "");
     assert!(cluster.patch(QUEUES, "new", &json!({"spec": {"priority": 3}})).is_err());
     cluster.patch(QUEUES, "old", &json!({"spec": {"size": 2, "priority": 4}})).unwrap();
     cluster.patch(QUEUES, "old", &json!({"spec": {"selector": {"a": null, "b": "2"}}})).unwrap();
+    cluster.patch(QUEUES, "old", &json!({"spec": {"labels": {"b": "2"}, "zones": ["a", "c"]}})).unwrap();
+    assert!(cluster.patch(QUEUES, "old", &json!({"spec": {"retry": {"after": "1s"}}})).is_err());
     assert!(cluster.patch(QUEUES, "new", &json!({"spec": {"selector": {"b": "2"}}})).is_err());
     assert!(cluster.patch(QUEUES, "old", &json!({"spec": {"replicas": 2}})).is_err());
 

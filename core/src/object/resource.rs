@@ -105,8 +105,8 @@ impl fmt::Display for Resource {
     }
 }
 
-/// The groups of kube-apiserver that have a dot in their name, as those of custom resources must.
-const BUILT_IN_GROUPS: [&str; 14] = [
+/// The groups in which kube-apiserver stores objects, and that have a dot in their name, as those of custom resources must.
+const BUILT_IN_GROUPS: [&str; 17] = [
     "admissionregistration.k8s.io",
     "apiextensions.k8s.io",
     "apiregistration.k8s.io",
@@ -115,12 +115,15 @@ const BUILT_IN_GROUPS: [&str; 14] = [
     "discovery.k8s.io",
     "events.k8s.io",
     "flowcontrol.apiserver.k8s.io",
+    "internal.apiserver.k8s.io",
+    "lifecycle.k8s.io",
     "networking.k8s.io",
     "node.k8s.io",
     "rbac.authorization.k8s.io",
     "resource.k8s.io",
     "scheduling.k8s.io",
     "storage.k8s.io",
+    "storagemigration.k8s.io",
 ];
 
 /// True for an API group of kube-apiserver itself.

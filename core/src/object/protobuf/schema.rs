@@ -103,3 +103,16 @@ pub(super) const fn kind(
 ) -> Kind {
     Kind { api_version, name, message, negotiable }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::super::tables::KINDS;
+
+    #[test]
+    fn each_group_with_lists_is_known_as_built_in() {
+        for kind in KINDS.iter().filter(|kind| kind.negotiable && !kind.api_version.starts_with("meta.")) {
+            let group = kind.api_version.rsplit_once('/').map_or("", |(group, _)| group);
+            assert!(crate::object::resource::is_built_in_group(group) || group == "apidiscovery.k8s.io", "{group}");
+        }
+    }
+}

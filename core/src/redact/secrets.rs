@@ -20,7 +20,8 @@ const MAX_KEPT_BYTES: usize = 4096;
 /// The Secrets and the lists of Secrets that one reconcile has read or applied, as JSON.
 #[derive(Clone, Default)]
 pub struct FetchedSecrets {
-    secrets: BTreeSet<Arc<[u8]>>,
+    received: BTreeSet<Arc<[u8]>>,
+    applied: BTreeSet<Arc<[u8]>>,
     /// Of the parent, its namespace and its children. They are shared, because each step of a reconcile takes a copy.
     names: Arc<Vec<String>>,
 }
@@ -59,14 +60,29 @@ pub(crate) fn values_to_keep(secret: &[u8]) -> Vec<u8> {
     if data.is_empty() { Vec::new() } else { json!({"data": data}).to_string().into() }
 }
 
+/// The forms in which a value, or a part of it, can be in `message`.
+fn pieces_of(bytes: &[u8], message: &str) -> Vec<String> {
+    let value = String::from_utf8_lossy(bytes);
+    let quoted = message.split(['"', '\'', '`', '\\']).filter(|part| value.contains(part));
+    let mut pieces = Vec::from_iter(quoted.chain(value.lines()).map(String::from));
+    pieces.extend(passwords::within(&value));
+    pieces.extend([format!("{bytes:?}"), STANDARD.encode(bytes)]);
+    pieces
+}
+
 impl FetchedSecrets {
     /// Adds a Secret, or a list of them.
     pub fn add(&mut self, json: &Arc<[u8]>) {
-        self.secrets.insert(Arc::clone(json));
+        self.received.insert(Arc::clone(json));
     }
 
-    /// Adds the name of an object. A value within it, such as the host in a connection Secret, is no secret, and
-    /// removing it would hide which object a message is about.
+    /// Adds a Secret that the reconciler applies.
+    pub fn add_applied(&mut self, json: Arc<[u8]>) {
+        self.applied.insert(json);
+    }
+
+    /// Adds the name of an object. An applied value within it, such as the host in a connection Secret, is not secret, and
+    /// removing it would hide which object a message is about. A received value may have got into the name by mistake.
     pub fn add_name(&mut self, name: &str) {
         Arc::make_mut(&mut self.names).push(name.into());
     }
@@ -77,19 +93,17 @@ impl FetchedSecrets {
         if message.is_empty() {
             return;
         }
-        let is_public = |piece: &str| self.names.iter().any(|name| name.contains(piece.trim()));
         let mut pieces: Vec<String> = Vec::new();
-        for bytes in self.secrets.iter().flat_map(|json| values(json)) {
-            let value = String::from_utf8_lossy(&bytes);
-            if is_public(&value) {
-                continue;
-            }
-            let quoted = message.split(['"', '\'', '`', '\\']).filter(|part| value.contains(part));
-            pieces.extend(quoted.chain(value.lines()).map(String::from));
-            pieces.extend(passwords::within(&value));
-            pieces.extend([format!("{bytes:?}"), STANDARD.encode(&bytes)]);
+        for bytes in self.received.iter().flat_map(|json| values(json)) {
+            pieces.extend(pieces_of(&bytes, message));
         }
-        pieces.retain(|piece| piece.trim().len() >= MIN_BYTES && !is_public(piece));
+        let is_public = |piece: &str| self.names.iter().any(|name| name.contains(piece.trim()));
+        for bytes in self.applied.iter().flat_map(|json| values(json)) {
+            if !is_public(&String::from_utf8_lossy(&bytes)) {
+                pieces.extend(pieces_of(&bytes, message).into_iter().filter(|piece| !is_public(piece)));
+            }
+        }
+        pieces.retain(|piece| piece.trim().len() >= MIN_BYTES);
         *message = passwords::without_url_passwords(&without_values(message, &pieces.into()));
     }
 
@@ -97,7 +111,7 @@ impl FetchedSecrets {
     /// a host name that the reconciler reads back.
     pub fn redact_edit(&self, before: &Value, after: &mut Value) {
         match after {
-            _ if self.secrets.is_empty() || before == after => {}
+            _ if self.received.is_empty() && self.applied.is_empty() || before == after => {}
             Value::String(text) if text.contains(", expected ") => self.redact(text),
             Value::Array(items) => {
                 for (index, item) in items.iter_mut().enumerate() {
@@ -121,7 +135,7 @@ mod tests {
     fn secrets() -> FetchedSecrets {
         let [password, config, flag] = ["hunter2\n", r#"{"port": "s3cr3t"}"#, "1"].map(|text| STANDARD.encode(text));
         let secret = json!({"data": {"password": password, "config": config, "flag": flag}});
-        FetchedSecrets { secrets: [secret.to_string().as_bytes().into()].into(), ..FetchedSecrets::default() }
+        FetchedSecrets { received: [secret.to_string().as_bytes().into()].into(), ..FetchedSecrets::default() }
     }
 
     #[test]
@@ -153,15 +167,19 @@ mod tests {
     }
 
     #[test]
-    fn value_within_a_name_stays_and_one_that_contains_a_name_does_not() {
+    fn value_within_a_name_stays_only_if_it_is_just_applied() {
         let mut secrets = FetchedSecrets::default();
         secrets.add_name("orders-primary");
         for value in ["orders", "primary\n", "orders-barley", "postgres://orders-primary/shop"] {
-            secrets.add(&holding(value).to_string().as_bytes().into());
+            secrets.add_applied(holding(value).to_string().as_bytes().into());
         }
         let mut message = r#"Service "orders-primary" of orders refuses orders-barley"#.into();
         secrets.redact(&mut message);
         assert_eq!(message, r#"Service "orders-primary" of orders refuses <redacted>"#);
+
+        secrets.add(&holding("orders").to_string().as_bytes().into());
+        secrets.redact(&mut message);
+        assert!(!message.contains("orders"), "{message}");
     }
 
     #[test]

@@ -10,7 +10,7 @@ pub fn note_secrets(child: &Child, parent: &Parent, secrets: &mut FetchedSecrets
     let Ok(body) = &child.body else { return };
     secrets.add_name(metadata(body).name());
     if body["apiVersion"] == "v1" && body["kind"] == "Secret" {
-        secrets.add(&body.to_string().as_bytes().into());
+        secrets.add_applied(body.to_string().as_bytes().into());
         for name in [parent.key.namespace(), parent.key.name(), metadata(body).namespace().unwrap_or_default()] {
             secrets.add_name(name);
         }

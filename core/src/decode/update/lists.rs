@@ -68,7 +68,7 @@ fn read_in_stored_order<'a>(place: &Place<'_>, stored: &[Value], read: &'a [Valu
 
     // An item with a `HashSet` is read in another order each time, so it may by chance equal only its twin.
     let is_alike =
-        |(stored, read): (&Option<Value>, &Value)| stored.as_ref().is_some_and(|it| is_same_in_any_order(it, read));
+        |(stored, read): (&Option<Value>, &Value)| stored.as_ref().is_some_and(|it| is_same_item(place, it, read));
     if read.len() == stored.len() && stored_alone.iter().zip(&read_alone).all(is_alike) {
         return Ok(read.iter().collect());
     }
@@ -86,6 +86,15 @@ fn read_in_stored_order<'a>(place: &Place<'_>, stored: &[Value], read: &'a [Valu
     Ok(in_order)
 }
 
+/// True if two lists of one item are equal, or differ only in an order that the type does not keep.
+fn is_same_item(place: &Place<'_>, one: &Value, other: &Value) -> bool {
+    let varies = || {
+        let first = place.try_value(one.clone());
+        (0..ORDER_EXPERIMENTS).any(|_| place.try_value(one.clone()) != first)
+    };
+    one == other || is_same_in_any_order(one, other) && varies()
+}
+
 /// True if `body` has two items of `read` in another order.
 fn has_moved_items(read: &[Value], body: &[Value]) -> bool {
     let positions = Positions::of(read);
@@ -95,7 +104,9 @@ fn has_moved_items(read: &[Value], body: &[Value]) -> bool {
 /// True if the type has read two of the `items` in one way from both of their orders.
 fn ignores_order(place: &Place<'_>, items: &[Value]) -> bool {
     let Some(first) = items.first() else { return false };
-    let Some(other) = items.iter().find(|item| !is_same_in_any_order(item, first)) else { return false };
+    let Some(other) = items.iter().find(|item| !is_same_item(place, &json!([item]), &json!([first]))) else {
+        return false;
+    };
     (0..ORDER_EXPERIMENTS).any(|_| {
         let forwards = place.try_value(json!([first, other]));
         forwards.is_some() && forwards == place.try_value(json!([other, first]))

@@ -163,7 +163,9 @@ impl Update<'_> {
             remove_at(&mut stored, "/metadata", "managedFields");
         }
         let mut read = (self.round_trip)(&stored).map_err(Erasure::Undecodable)?;
-        for cached in self.cached {
+        // A copy at another version also differs by the writes of others.
+        let version = version_of(self.body).or(version_of(&stored));
+        for cached in self.cached.iter().filter(|cached| version_of(&cached.value) == version) {
             if let Some(path) = cached.find_inherited_difference(&read, self.body, ignored, self.round_trip) {
                 return Err(Erasure::FromCache(path));
             }
@@ -216,7 +218,10 @@ impl Update<'_> {
         // A kept member could clash with one of the body, and then the program could no longer read its object.
         let found = (self.round_trip)(&merged).map_err(Erasure::Undecodable)?;
         // A type that does not read back its own values, such as one with the current time, shows nothing.
-        if is_same_in_any_order(&intended, body) && !is_same_in_any_order(&found, &intended) {
+        // The body can have further members, such as `kind`.
+        let mut members = intended.as_object().into_iter().flatten();
+        let reads_own_values = members.all(|(name, value)| is_same_in_any_order(value, &body[name]));
+        if reads_own_values && !is_same_in_any_order(&found, &intended) {
             return Err(Erasure::NotReadBack(first_difference(&found, &intended).join(".")));
         }
         Ok(merged)

@@ -428,6 +428,30 @@ fn list_of_items_with_a_hash_set_is_written_in_the_programs_order() {
 }
 
 #[test]
+fn set_loses_the_right_one_of_two_items_that_differ_only_in_their_order() {
+    for stored in [json!([[2, 1], [1, 2]]), json!([[1, 2], [2, 1]])] {
+        for (removed, left) in [((1, 2), json!([[2, 1]])), ((2, 1), json!([[1, 2]]))] {
+            assert_eq!(update(&stored, |links: &mut BTreeSet<(u8, u8)>| _ = links.remove(&removed)), Ok(left));
+        }
+    }
+}
+
+#[test]
+fn body_without_a_version_is_compared_only_with_a_cache_that_is_current() {
+    let round_trip = |json: &Value| Ok(json.clone());
+    let stored = json!({"metadata": {"resourceVersion": "7", "uid": "u"}, "data": "newer"});
+    let body = &json!({"metadata": {"uid": "u"}});
+    let resource = &Resource::namespaced("", "v1", "secrets", "Secret");
+    for (version, refusal) in [("6", None), ("7", Some(Erasure::FromCache("data".into())))] {
+        let value = json!({"metadata": {"resourceVersion": version, "uid": "u"}});
+        let cached = &[CachedCopy { value, was_fetched: false }];
+        let body_kind = BodyKind::OpenApi;
+        let update = Update { resource, subresource: "", body, body_kind, round_trip: &round_trip, cached };
+        assert_eq!(update.complete(stored.clone()).err(), refusal);
+    }
+}
+
+#[test]
 fn edit_that_the_type_would_not_read_back_is_refused() {
     #[derive(Deserialize, Serialize, PartialEq, Eq, PartialOrd, Ord)]
     enum Tier {

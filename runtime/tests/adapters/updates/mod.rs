@@ -136,6 +136,32 @@ fn update_with_plain_json_or_a_dynamic_object_is_one_request() {
 }
 
 #[test]
+fn update_is_not_sent_if_the_type_would_not_read_the_edit_back() {
+    #[derive(Deserialize, Serialize, PartialEq, Eq, PartialOrd, Ord)]
+    enum Tier {
+        Gold,
+        #[serde(other)]
+        Unknown,
+    }
+    #[derive(Deserialize, Serialize)]
+    struct Quotas {
+        metadata: Metadata,
+        spec: std::collections::BTreeMap<Tier, u32>,
+    }
+
+    on_single_thread(|| {
+        let served = serve();
+        let api = client(&served).api_of::<DynamicObject>(Widget::resource());
+        let created =
+            block_on(api.create("web", &json!({"metadata": {"name": "a"}, "spec": {"Premium": 1, "Gold": 2}})));
+        let mut quotas: Quotas = created.unwrap().parse().unwrap();
+        quotas.spec.remove(&Tier::Unknown);
+        let error = block_on(api.update(&Key::new("web", "a"), &quotas)).unwrap_err();
+        assert!(error.is_not_sent() && error.to_string().contains("spec.Unknown"), "{error}");
+    });
+}
+
+#[test]
 fn update_is_not_sent_if_the_object_cannot_be_read() {
     #[derive(Deserialize, Serialize)]
     struct Bare {

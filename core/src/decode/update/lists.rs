@@ -67,9 +67,10 @@ fn read_in_stored_order<'a>(place: &Place<'_>, stored: &[Value], read: &'a [Valu
     let stored_alone: Vec<_> = stored.iter().map(alone).collect();
 
     // An item with a `HashSet` is read in another order each time, so it may by chance equal only its twin.
-    let is_alike =
-        |(stored, read): (&Option<Value>, &Value)| stored.as_ref().is_some_and(|it| is_same_item(place, it, read));
-    if read.len() == stored.len() && stored_alone.iter().zip(&read_alone).all(is_alike) {
+    let is_alike = |at: usize| {
+        stored_alone[at].as_ref().is_some_and(|stored| are_same_reading(place, &read[at], stored, &read_alone[at]))
+    };
+    if read.len() == stored.len() && (0..read.len()).all(is_alike) {
         return Ok(read.iter().collect());
     }
 
@@ -86,11 +87,11 @@ fn read_in_stored_order<'a>(place: &Place<'_>, stored: &[Value], read: &'a [Valu
     Ok(in_order)
 }
 
-/// True if two lists of one item are equal, or differ only in an order that the type does not keep.
-fn is_same_item(place: &Place<'_>, one: &Value, other: &Value) -> bool {
+/// True if two values are equal, or differ only in order while the type reads `item` in another order each time.
+fn are_same_reading(place: &Place<'_>, item: &Value, one: &Value, other: &Value) -> bool {
     let varies = || {
-        let first = place.try_value(one.clone());
-        (0..ORDER_EXPERIMENTS).any(|_| place.try_value(one.clone()) != first)
+        let first = place.try_value(json!([item]));
+        (0..ORDER_EXPERIMENTS).any(|_| place.try_value(json!([item])) != first)
     };
     one == other || is_same_in_any_order(one, other) && varies()
 }
@@ -104,7 +105,7 @@ fn has_moved_items(read: &[Value], body: &[Value]) -> bool {
 /// True if the type has read two of the `items` in one way from both of their orders.
 fn ignores_order(place: &Place<'_>, items: &[Value]) -> bool {
     let Some(first) = items.first() else { return false };
-    let Some(other) = items.iter().find(|item| !is_same_item(place, &json!([item]), &json!([first]))) else {
+    let Some(other) = items.iter().find(|item| !are_same_reading(place, first, first, item)) else {
         return false;
     };
     (0..ORDER_EXPERIMENTS).any(|_| {

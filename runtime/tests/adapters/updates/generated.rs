@@ -4,7 +4,7 @@ use super::super::adapter::caching::InformerDefaults;
 use super::super::adapter::{Compact, Informer};
 use super::super::*;
 use informer_core::rng::Rng;
-use informer_sim::Served;
+use informer_sim::{Fault, Served};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use test_support::edits::{Case, Edited};
@@ -203,6 +203,29 @@ fn update_of_a_cached_object_never_writes_what_the_cache_has_changed() {
                     assert!(cached != stored && !(is_from_server && has_uncached_value), "{context}: {error}");
                 }
             }
+            block_on(factory.stop(LONG)).unwrap();
+        }
+    });
+}
+
+#[test]
+fn update_of_a_cached_object_is_not_sent_without_the_permission_to_get_it() {
+    on_runtime(|| {
+        for cache in CACHES {
+            let served = serve();
+            let key = Key::new("web", "map");
+            let object = json!({"metadata": {"namespace": "web", "name": "map"}, "data": {"a": "dropped"}});
+            served.with(|server, _| server.put(&ConfigMap::resource(), &object.to_string()).unwrap());
+            let (factory, mut body) = cache.read(&served, &key, Data::new());
+            body.metadata.labels.insert("edited", "true");
+
+            let api = client(&served).api::<ConfigMap>();
+            served.with(|server, _| server.inject(Fault::fail(403).method("GET").name("map").always()));
+            let error = block_on(api.update(&key, &body)).unwrap_err();
+            assert!(error.is_not_sent() && error.to_string().contains("grant `get`"), "{cache:?}: {error}");
+
+            served.with(|server, _| server.clear_faults());
+            assert_eq!(block_on(api.get(&key)).unwrap().data["a"], "dropped", "{cache:?}");
             block_on(factory.stop(LONG)).unwrap();
         }
     });

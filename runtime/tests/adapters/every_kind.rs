@@ -20,6 +20,8 @@ struct Copy {
     objects: BTreeMap<(String, String), (String, String)>,
     states: BTreeMap<String, KindState>,
     deleted_uids: BTreeSet<String>,
+    /// The uid and the version in each addition and update.
+    history: Vec<(String, String)>,
     /// The number of objects at each `Settled`.
     settled: Vec<usize>,
 }
@@ -34,6 +36,7 @@ impl Copy {
                 if matches!(change, Notification::Deleted { .. }) {
                     self.deleted_uids.insert(change.object().uid().to_string());
                 } else {
+                    self.history.push(state(change.object()));
                     self.objects.insert(id, state(change.object()));
                 }
             }
@@ -55,6 +58,13 @@ fn fast_factory(served: &Served, interval: Duration, log: &Log) -> Factory {
         }
     }));
     Factory::with_options(client(served), options.with_defaults(InformerDefaults::new().tuning(tuning)))
+}
+
+fn scripted_factory(server: &Script) -> Factory {
+    let mut tuning = tuning();
+    tuning.poll_interval = Duration::from_millis(20);
+    let defaults = InformerDefaults::new().tuning(tuning).strategy(adapter::caching::ListStrategy::Paged);
+    Factory::with_options(client_of(&server.url()), FactoryOptions::default().with_defaults(defaults))
 }
 
 fn follow(factory: &Factory, accepts: fn(&Resource) -> bool) -> FollowedKinds<MetadataOnly<DynamicObject>> {
@@ -289,11 +299,7 @@ fn version_changes_beside_a_failing_one_only_if_the_present_one_is_not_served() 
             };
             Reply::Respond(200, body.to_string())
         });
-        let mut tuning = tuning();
-        tuning.poll_interval = Duration::from_millis(20);
-        let defaults = InformerDefaults::new().tuning(tuning).strategy(adapter::caching::ListStrategy::Paged);
-        let factory =
-            Factory::with_options(client_of(&server.url()), FactoryOptions::default().with_defaults(defaults));
+        let factory = scripted_factory(&server);
         let all = follow(&factory, |_| true);
         factory.start();
         block_on(all.settled(LONG)).unwrap();
@@ -306,6 +312,96 @@ fn version_changes_beside_a_failing_one_only_if_the_present_one_is_not_served() 
         *served_versions.lock().unwrap() = vec!["v2"];
         eventually("v2 is followed", || all.kinds()[0].resource.version == "v2");
         block_on(factory.stop(LONG)).unwrap();
+    });
+}
+
+/// A server with one kind, whose first list in v2 is older than its list in v1. Its watches have no events.
+struct LaggingSuccessor {
+    preferred: &'static str,
+    /// The name and the version of each object.
+    current: BTreeMap<String, u64>,
+    /// The next list in v2 takes this.
+    outdated: Option<BTreeMap<String, u64>>,
+    forbids_current_v2: bool,
+}
+
+impl LaggingSuccessor {
+    /// Since the outdated list, each object was created, changed, deleted or left alone.
+    fn generate(rng: &mut Rng) -> Self {
+        let mut current = BTreeMap::new();
+        let mut outdated = BTreeMap::new();
+        for name in ["a", "b", "c", "d"] {
+            let (before, after) =
+                [(None, Some(2)), (Some(1), Some(2)), (Some(1), None), (Some(1), Some(1))][rng.below(4) as usize];
+            outdated.extend(before.map(|version| (name.to_string(), version)));
+            current.extend(after.map(|version| (name.to_string(), version)));
+        }
+        LaggingSuccessor { preferred: "v1", current, outdated: Some(outdated), forbids_current_v2: rng.below(3) == 0 }
+    }
+
+    fn reply(&mut self, request: &str) -> Reply {
+        let list = |version: u64, objects: &BTreeMap<String, u64>| {
+            let items = objects.iter().map(
+                |(name, version)| json!({"metadata": {"name": name, "uid": name, "resourceVersion": version.to_string()}}),
+            );
+            json!({"metadata": {"resourceVersion": version.to_string()}, "items": Vec::from_iter(items)})
+        };
+        let path = request.split([' ', '?']).nth(1).unwrap();
+        let is_v2 = path.contains("/v2/");
+        let body = match path {
+            "/api" => json!({}),
+            "/apis" => {
+                let entry =
+                    json!({"resource": "things", "responseKind": {"kind": "Thing"}, "verbs": ["list", "watch"]});
+                let version = json!({"version": self.preferred, "resources": [entry]});
+                json!({"items": [{"metadata": {"name": GROUP}, "versions": [version]}]})
+            }
+            _ if request.contains("watch=") => {
+                return Reply::talk(|stream| {
+                    _ = std::io::Write::write_all(stream, b"HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\n");
+                    until_closed(stream);
+                });
+            }
+            _ if is_v2 && let Some(outdated) = self.outdated.take() => list(1, &outdated),
+            _ if is_v2 && self.forbids_current_v2 => return Reply::Respond(403, String::new()),
+            _ => list(2, &self.current),
+        };
+        Reply::Respond(200, body.to_string())
+    }
+}
+
+#[test]
+fn change_of_the_version_delivers_nothing_older_than_the_consumer_has() {
+    on_runtime(|| {
+        for seed in test_support::seeds(8) {
+            let state = Arc::new(Mutex::new(LaggingSuccessor::generate(&mut Rng::new(seed))));
+            let shared = Arc::clone(&state);
+            let server = Script::start(move |request| shared.lock().unwrap().reply(request));
+            let factory = scripted_factory(&server);
+            let all = follow(&factory, |_| true);
+            let (copy, consumer) = consume(&all);
+            factory.start();
+            eventually("the stream has settled", || !copy.lock().unwrap().settled.is_empty());
+            let objects = copy.lock().unwrap().objects.clone();
+            assert_eq!(objects.len(), state.lock().unwrap().current.len());
+
+            state.lock().unwrap().preferred = "v2";
+            let has_state = |wanted| copy.lock().unwrap().states.values().eq([&wanted]);
+            if state.lock().unwrap().forbids_current_v2 {
+                eventually("the consumer learns of the refusal", || has_state(KindState::Forbidden));
+                state.lock().unwrap().forbids_current_v2 = false;
+            }
+            eventually("each object has its update", || {
+                let has_updates = copy.lock().unwrap().history.len() >= 2 * objects.len();
+                has_updates && has_state(KindState::Synced) && all.kinds()[0].resource.version == "v2"
+            });
+            block_on(factory.stop(LONG)).unwrap();
+            consumer.join().unwrap();
+
+            let copy = copy.lock().unwrap();
+            assert_eq!(copy.deleted_uids, BTreeSet::new(), "seed {seed}");
+            assert_eq!(BTreeSet::from_iter(&copy.history), objects.values().collect(), "seed {seed}");
+        }
     });
 }
 

@@ -21,6 +21,7 @@ mod credentials;
 mod definition;
 mod deletion;
 mod discovery;
+mod every_kind;
 mod example;
 mod exporter;
 mod failover;

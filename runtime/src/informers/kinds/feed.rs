@@ -1,12 +1,16 @@
 //! [`Feed`]: merges the notifications of all followed kinds for one consumer.
 //!
 //! It has a handler on each kind's informer. All of them notify one signal, so the consumer needs no thread for each.
+//!
+//! **When a kind gets another informer, the consumer receives nothing that is older than what it already has.** The former
+//! informer has gone on delivering during the new one's first list. So the feed stops reading it, and reads the new one
+//! once that has caught up with the server.
 
 use super::delivered::Delivered;
 use super::{Cache, Directory, FollowedCore, GroupKind, KindState};
 use crate::base::sync::Arc;
 use crate::informers::handler::{BorrowedDelivery, Deliveries, HandlerOptions, Next};
-use crate::informers::informer::ForAdapters;
+use crate::informers::informer::{AnyCache, ChangeListener, ForAdapters, Round};
 use informer_core::Obj;
 use informer_core::listener::Notification;
 use informer_core::store::Lookup;
@@ -42,8 +46,23 @@ struct KindFeed<T> {
     kind: GroupKind,
     state: KindState,
     reported_state: Option<KindState>,
-    handler: Option<Handler<T>>,
+    source: Source<T>,
     delivered: Delivered<T>,
+}
+
+/// Where the notifications of one kind come from.
+enum Source<T> {
+    None,
+    CatchingUp(CatchingUp<T>),
+    Handler(Handler<T>),
+}
+
+/// An informer that may be behind the one that it replaces.
+struct CatchingUp<T> {
+    cache: Cache<T>,
+    /// It is later than the last delivery from the former informer.
+    round: Round,
+    listener: Arc<ChangeListener>,
 }
 
 struct Handler<T> {
@@ -79,7 +98,7 @@ impl<T: Send + Sync + 'static> Feed<T> {
             if !self.ready.is_empty() {
                 break;
             }
-            self.kinds[0].take_turn(&mut self.ready);
+            self.kinds[0].take_turn(&self.followed, &mut self.ready);
             self.kinds.rotate_left(1);
         }
         if !self.has_settled && self.is_settled() {
@@ -121,12 +140,18 @@ impl<T: Send + Sync + 'static> Feed<T> {
 impl<T: Send + Sync + 'static> KindFeed<T> {
     fn new(kind: &GroupKind) -> Self {
         let delivered = Delivered::new();
-        KindFeed { kind: kind.clone(), state: KindState::Listing, reported_state: None, handler: None, delivered }
+        KindFeed {
+            kind: kind.clone(),
+            state: KindState::Listing,
+            reported_state: None,
+            source: Source::None,
+            delivered,
+        }
     }
 
-    /// Moves the handler to `cache`, if that is another one.
+    /// Makes `cache` the source, if that is another one.
     fn read_from(&mut self, cache: Option<&Cache<T>>, followed: &FollowedCore<T>, ready: &mut VecDeque<KindEvent<T>>) {
-        if cache.map(Arc::as_ptr) == self.handler.as_ref().map(|handler| Arc::as_ptr(&handler.cache)) {
+        if cache.map(Arc::as_ptr) == self.source.cache().map(Arc::as_ptr) {
             return;
         }
         let Some(cache) = cache else {
@@ -134,19 +159,29 @@ impl<T: Send + Sync + 'static> KindFeed<T> {
             let again = KindFeed { state: self.state, ..KindFeed::new(&self.kind) };
             return std::mem::replace(self, again).end(ready);
         };
-        let options = HandlerOptions { signal: Some(Arc::clone(&followed.signal)), ..HandlerOptions::default() };
-        let (_, deliveries) = cache.channel(options);
-        deliveries.channel().mark_as_pulled();
-        self.handler = Some(Handler { cache: Arc::clone(cache), deliveries, has_initial_state: false });
+        self.source = match self.source {
+            Source::None => Source::Handler(Handler::new(cache, followed)),
+            Source::CatchingUp(_) | Source::Handler(_) => Source::CatchingUp(CatchingUp::start(cache, followed)),
+        };
         self.delivered.begin_again();
     }
 
     fn awaits_initial_state(&self) -> bool {
-        self.handler.as_ref().is_some_and(|handler| !handler.has_initial_state)
+        match &self.source {
+            Source::None => false,
+            // An informer that fails may never catch up, and the consumer has to learn of the failure.
+            Source::CatchingUp(_) => self.state == KindState::Synced,
+            Source::Handler(handler) => !handler.has_initial_state,
+        }
     }
 
-    fn take_turn(&mut self, ready: &mut VecDeque<KindEvent<T>>) {
-        if let Some(Handler { cache, deliveries, has_initial_state }) = &mut self.handler {
+    fn take_turn(&mut self, followed: &FollowedCore<T>, ready: &mut VecDeque<KindEvent<T>>) {
+        if let Source::CatchingUp(catching_up) = &self.source
+            && catching_up.poll()
+        {
+            self.source = Source::Handler(Handler::new(&catching_up.cache, followed));
+        }
+        if let Source::Handler(Handler { cache, deliveries, has_initial_state }) = &mut self.source {
             let mut emit = |notification| ready.push_back(KindEvent::Object(self.kind.clone(), notification));
             for _ in 0..TURN {
                 match deliveries.try_next() {
@@ -171,5 +206,38 @@ impl<T: Send + Sync + 'static> KindFeed<T> {
     fn end(self, ready: &mut VecDeque<KindEvent<T>>) {
         ready.extend(self.delivered.into_deletions().map(|deletion| KindEvent::Object(self.kind.clone(), deletion)));
         ready.push_back(KindEvent::State(self.kind, KindState::Gone));
+    }
+}
+
+impl<T> Source<T> {
+    fn cache(&self) -> Option<&Cache<T>> {
+        match self {
+            Source::None => None,
+            Source::CatchingUp(CatchingUp { cache, .. }) | Source::Handler(Handler { cache, .. }) => Some(cache),
+        }
+    }
+}
+
+impl<T: Send + Sync + 'static> CatchingUp<T> {
+    fn start(cache: &Cache<T>, followed: &FollowedCore<T>) -> Self {
+        let round = Round::now();
+        <dyn AnyCache>::request_catch_up(&*cache.0, round);
+        CatchingUp { cache: Arc::clone(cache), round, listener: ChangeListener::new(Arc::clone(&followed.signal)) }
+    }
+
+    /// True if the informer has caught up. Otherwise the consumer is woken when it has.
+    fn poll(&self) -> bool {
+        let cache: &dyn AnyCache = &*self.cache.0;
+        cache.status().freshness.listen(&self.listener);
+        cache.has_caught_up(self.round)
+    }
+}
+
+impl<T: Send + Sync + 'static> Handler<T> {
+    fn new(cache: &Cache<T>, followed: &FollowedCore<T>) -> Self {
+        let options = HandlerOptions { signal: Some(Arc::clone(&followed.signal)), ..HandlerOptions::default() };
+        let (_, deliveries) = cache.channel(options);
+        deliveries.channel().mark_as_pulled();
+        Handler { cache: Arc::clone(cache), deliveries, has_initial_state: false }
     }
 }

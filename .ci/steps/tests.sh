@@ -47,7 +47,7 @@ for module in client-go controller-runtime; do
     if_changed "checks/peers/$module/*.go" optional "go vet, $module" result_of "go vet, $module"
 done
 [ "$mode" = --long ] || step "packages" result_of "packages"
-case $mode in --long | --list) long packages step "packages" .ci/package --long ;; esac
+case $mode in --long | --list) long packages required "packages" on_live_cluster .ci/package --long ;; esac
 # `cargo test` has played the scenarios in virtual time. These use a real clock, so they wait until the node has stopped.
 for runtime in tokio smol blocking; do
     start "scenarios on $runtime" cargo run -q --example conformance -- --runtime $runtime

@@ -179,6 +179,7 @@ fn copy_converges_while_kinds_come_go_change_their_version_and_are_forbidden() {
                 let resources = installed.iter().map(|(number, version)| custom(*number, version));
                 copy.objects == expected
                     && copy.states == states
+                    && !copy.settled.is_empty()
                     && all.kinds().into_iter().map(|it| it.resource).eq(resources)
             });
             block_on(factory.stop(LONG)).unwrap();

@@ -49,12 +49,11 @@ fn slow_change_of_the_version_deletes_no_new_object() {
         let consumer = scope.spawn(move || {
             let mut added = BTreeSet::new();
             while !added.contains("last") {
-                match events.next_within(PATIENCE).expect("the next event") {
-                    KindEvent::Object(kind, change) if kind.group() == GROUP => {
-                        assert!(!matches!(change, Notification::Deleted { .. }), "{change}");
-                        added.insert(change.key().to_string());
-                    }
-                    _ => {}
+                if let KindEvent::Object(kind, change) = events.next_within(PATIENCE).expect("the next event")
+                    && kind.group() == GROUP
+                {
+                    assert!(!matches!(change, Notification::Deleted { .. }), "{change}");
+                    added.insert(change.key().to_string());
                 }
             }
             added.len()

@@ -268,16 +268,17 @@ fn eight_first_lists_run_at_once_and_a_drop_stops_them() {
 fn kinds_that_fail_with_500_do_not_delay_the_others() {
     on_runtime(|| {
         let served = serve();
-        for number in 100..130 {
+        // The log is shared, and another test asserts that its kinds are not in it.
+        for number in 300..330 {
             define(&served, number, &["v1"]);
             served.with(|server, _| server.inject(Fault::fail(500).resource(&format!("thing{number}s")).always()));
         }
-        define(&served, 200, &["v1"]);
+        define(&served, 400, &["v1"]);
         let factory = fast_factory(&served, LONG, &Log::default());
         let all = follow(&factory, |resource| resource.group == GROUP);
         factory.start();
-        eventually("the last kind has synced", || all.lister(&GroupKind::new(GROUP, "Thing200")).is_some());
-        assert!(all.kinds().iter().any(|it| it.kind.kind() == "Thing123" && it.state == KindState::Listing));
+        eventually("the last kind has synced", || all.lister(&GroupKind::new(GROUP, "Thing400")).is_some());
+        assert!(all.kinds().iter().any(|it| it.kind.kind() == "Thing323" && it.state == KindState::Listing));
         block_on(factory.stop(LONG)).unwrap();
     });
 }

@@ -317,92 +317,135 @@ fn version_changes_beside_a_failing_one_only_if_the_present_one_is_not_served() 
     });
 }
 
-/// A server with one kind, whose first list in v2 is older than its list in v1. Its watches have no events.
+/// A server with one kind, whose lists and watches in v2 are behind those in v1. Each list in v2 just misses a new object.
 struct LaggingSuccessor {
     preferred: &'static str,
     /// The name and the version of each object.
     current: BTreeMap<String, u64>,
+    version: u64,
     /// The next list in v2 takes this.
     outdated: Option<BTreeMap<String, u64>>,
-    forbids_current_v2: bool,
+    /// The status of lists after the outdated one. With 404, the kind is not served, and its CRD is forbidden.
+    refusal: Option<u16>,
+    /// The refusal ends after so many requests.
+    refusals_left: u32,
 }
 
 impl LaggingSuccessor {
+    const LAG: Duration = Duration::from_millis(50);
+
     /// Since the outdated list, each object was created, changed, deleted or left alone.
-    fn generate(rng: &mut Rng) -> Self {
+    fn generate(seed: u64) -> Self {
+        let mut rng = Rng::new(seed);
         let mut current = BTreeMap::new();
         let mut outdated = BTreeMap::new();
-        for name in ["a", "b", "c", "d"] {
+        for name in ["a", "b", "c", "d"].into_iter().take(1 + rng.below(4) as usize) {
             let (before, after) =
                 [(None, Some(2)), (Some(1), Some(2)), (Some(1), None), (Some(1), Some(1))][rng.below(4) as usize];
             outdated.extend(before.map(|version| (name.to_string(), version)));
             current.extend(after.map(|version| (name.to_string(), version)));
         }
-        LaggingSuccessor { preferred: "v1", current, outdated: Some(outdated), forbids_current_v2: rng.below(3) == 0 }
+        let refusal = [None, Some(403), Some(404)][seed as usize % 3];
+        LaggingSuccessor { preferred: "v1", current, version: 2, outdated: Some(outdated), refusal, refusals_left: 20 }
     }
 
-    fn reply(&mut self, request: &str) -> Reply {
-        let list = |version: u64, objects: &BTreeMap<String, u64>| {
-            let items = objects.iter().map(
-                |(name, version)| json!({"metadata": {"name": name, "uid": name, "resourceVersion": version.to_string()}}),
-            );
-            json!({"metadata": {"resourceVersion": version.to_string()}, "items": Vec::from_iter(items)})
-        };
-        let path = request.split([' ', '?']).nth(1).unwrap();
-        let is_v2 = path.contains("/v2/");
-        let body = match path {
-            "/api" => json!({}),
-            "/apis" => {
+    fn object(name: &str, version: u64) -> serde_json::Value {
+        json!({"metadata": {"name": name, "uid": name, "resourceVersion": version.to_string()}})
+    }
+
+    fn list(version: u64, objects: &BTreeMap<String, u64>) -> serde_json::Value {
+        let items = Vec::from_iter(objects.iter().map(|(name, version)| Self::object(name, *version)));
+        json!({"metadata": {"resourceVersion": version.to_string()}, "items": items})
+    }
+
+    fn respond(&mut self, path: &str) -> (u16, serde_json::Value) {
+        let refusal = self.refusal.filter(|_| self.outdated.is_none() && self.refusals_left > 0);
+        self.refusals_left -= u32::from(refusal.is_some());
+        match (path, refusal) {
+            ("/api", _) => (200, json!({})),
+            ("/apis", Some(404)) => (200, json!({"kind": "APIGroupList", "groups": []})),
+            ("/apis", _) => {
                 let entry =
                     json!({"resource": "things", "responseKind": {"kind": "Thing"}, "verbs": ["list", "watch"]});
                 let version = json!({"version": self.preferred, "resources": [entry]});
-                json!({"items": [{"metadata": {"name": GROUP}, "versions": [version]}]})
+                (200, json!({"items": [{"metadata": {"name": GROUP}, "versions": [version]}]}))
             }
-            _ if request.contains("watch=") => {
-                return Reply::talk(|stream| {
-                    _ = std::io::Write::write_all(stream, b"HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\n");
-                    until_closed(stream);
-                });
+            _ if path.contains("customresourcedefinitions") => (403, json!({})),
+            (_, Some(code)) => (code, json!({})),
+            _ if !path.ends_with("/v2/things") => (200, Self::list(self.version, &self.current)),
+            _ if let Some(outdated) = self.outdated.take() => (200, Self::list(1, &outdated)),
+            _ => {
+                let list = Self::list(self.version, &self.current);
+                self.version += 1;
+                self.current.insert(format!("new{}", self.version), self.version);
+                (200, list)
             }
-            _ if is_v2 && let Some(outdated) = self.outdated.take() => list(1, &outdated),
-            _ if is_v2 && self.forbids_current_v2 => return Reply::Respond(403, String::new()),
-            _ => list(2, &self.current),
-        };
-        Reply::Respond(200, body.to_string())
+        }
+    }
+
+    /// Sends the objects that lists have missed, until the client closes.
+    fn watch(state: &Mutex<Self>, stream: &mut std::net::TcpStream, after: u64, lag: Duration) -> std::io::Result<()> {
+        use std::io::{ErrorKind, Read, Write};
+        let mut sent = after.max(2);
+        stream.write_all(b"HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\n")?;
+        stream.set_read_timeout(Some(lag))?;
+        while stream.read(&mut [0]).is_err_and(|it| matches!(it.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut)) {
+            while sent < state.lock().unwrap().version {
+                sent += 1;
+                let event = json!({"type": "ADDED", "object": Self::object(&format!("new{sent}"), sent)}).to_string();
+                stream.write_all(format!("{:x}\r\n{event}\n\r\n", event.len() + 1).as_bytes())?;
+            }
+        }
+        Ok(())
+    }
+
+    fn serve(state: Arc<Mutex<Self>>) -> Script {
+        Script::start(move |request| {
+            let path = request.split([' ', '?']).nth(1).unwrap();
+            let lag = if path.ends_with("/v2/things") { Self::LAG } else { Duration::from_millis(1) };
+            if request.contains("watch=") {
+                let mut parameters = request.split([' ', '?', '&']);
+                let after = parameters.find_map(|it| it.strip_prefix("resourceVersion=")?.parse().ok()).unwrap();
+                let state = Arc::clone(&state);
+                return Reply::talk(move |stream| _ = Self::watch(&state, stream, after, lag));
+            }
+            let (code, body) = state.lock().unwrap().respond(path);
+            thread::sleep(lag);
+            Reply::Respond(code, body.to_string())
+        })
     }
 }
 
 #[test]
 fn change_of_the_version_delivers_nothing_older_than_the_consumer_has() {
     on_runtime(|| {
-        for seed in test_support::seeds(8) {
-            let state = Arc::new(Mutex::new(LaggingSuccessor::generate(&mut Rng::new(seed))));
-            let shared = Arc::clone(&state);
-            let server = Script::start(move |request| shared.lock().unwrap().reply(request));
+        for seed in test_support::seeds(6) {
+            let state = Arc::new(Mutex::new(LaggingSuccessor::generate(seed)));
+            let server = LaggingSuccessor::serve(Arc::clone(&state));
             let factory = scripted_factory(&server);
             let all = follow(&factory, |_| true);
             let (copy, consumer) = consume(&all);
             factory.start();
             eventually("the stream has settled", || !copy.lock().unwrap().settled.is_empty());
-            let objects = copy.lock().unwrap().objects.clone();
-            assert_eq!(objects.len(), state.lock().unwrap().current.len());
 
             state.lock().unwrap().preferred = "v2";
-            let has_state = |wanted| copy.lock().unwrap().states.values().eq([&wanted]);
-            if state.lock().unwrap().forbids_current_v2 {
-                eventually("the consumer learns of the refusal", || has_state(KindState::Forbidden));
-                state.lock().unwrap().forbids_current_v2 = false;
-            }
-            eventually("each object has its update", || {
-                let has_updates = copy.lock().unwrap().history.len() >= 2 * objects.len();
-                has_updates && has_state(KindState::Synced) && all.kinds()[0].resource.version == "v2"
+            eventually("v2 is followed", || all.kinds().iter().any(|it| it.resource.version == "v2"));
+            let stored = || {
+                let objects = state.lock().unwrap().current.clone();
+                BTreeSet::from_iter(objects.into_iter().map(|(uid, version)| (uid, version.to_string())))
+            };
+            eventually("the copy has every object", || {
+                let objects = BTreeSet::from_iter(copy.lock().unwrap().objects.values().cloned());
+                objects == stored() && objects.iter().any(|(uid, _)| uid.starts_with("new"))
             });
+            // A wrong event would follow within the lag.
+            thread::sleep(2 * LaggingSuccessor::LAG);
             block_on(factory.stop(LONG)).unwrap();
             consumer.join().unwrap();
 
             let copy = copy.lock().unwrap();
             assert_eq!(copy.deleted_uids, BTreeSet::new(), "seed {seed}");
-            assert_eq!(BTreeSet::from_iter(&copy.history), objects.values().collect(), "seed {seed}");
+            assert!(copy.history.iter().all(|it| stored().contains(it)), "seed {seed}: {:?}", copy.history);
         }
     });
 }

@@ -48,15 +48,6 @@ impl Freshness {
         self.confirmed.load(Ordering::SeqCst) < self.skipped.load(Ordering::SeqCst)
     }
 
-    /// Notifies `listener` once, when the cache next changes, catches up or stops. Call it before reading the cache.
-    pub(crate) fn listen(&self, listener: &Arc<ChangeListener>) {
-        let mut listeners = self.listeners.lock();
-        if !listeners.iter().any(|known| known.as_ptr() == Arc::as_ptr(listener)) {
-            listeners.push(Arc::downgrade(listener));
-        }
-        self.has_listeners.store(true, Ordering::SeqCst);
-    }
-
     pub(super) fn notify(&self) {
         if !self.has_listeners.load(Ordering::SeqCst) {
             return;
@@ -75,22 +66,29 @@ impl Freshness {
     pub(super) fn skip(&self, round: Round) {
         self.skipped.fetch_max(round.0, Ordering::SeqCst);
     }
+
+    /// Notifies `listener` once, when the cache next changes, catches up or stops. Call it before reading the cache.
+    pub(crate) fn listen(&self, listener: &Arc<ChangeListener>) {
+        let mut listeners = self.listeners.lock();
+        if !listeners.iter().any(|known| known.as_ptr() == Arc::as_ptr(listener)) {
+            listeners.push(Arc::downgrade(listener));
+        }
+        self.has_listeners.store(true, Ordering::SeqCst);
+    }
 }
 
-/// Wakes a controller's workers or a consumer of followed kinds, and records that a cache was the cause.
+/// Wakes a controller's workers, and records that a cache was the cause.
 pub(crate) struct ChangeListener {
     changed: AtomicBool,
     signal: Arc<Signal>,
 }
 
+#[cfg(feature = "operator")]
 impl ChangeListener {
     pub(crate) fn new(signal: Arc<Signal>) -> Arc<Self> {
         Arc::new(ChangeListener { changed: AtomicBool::new(false), signal })
     }
-}
 
-#[cfg(feature = "operator")]
-impl ChangeListener {
     pub(crate) fn has_changed(&self) -> bool {
         self.changed.load(Ordering::SeqCst)
     }

@@ -1,16 +1,12 @@
 //! [`Feed`]: merges the notifications of all followed kinds for one consumer.
 //!
 //! It has a handler on each kind's informer. All of them notify one signal, so the consumer needs no thread for each.
-//!
-//! **When a kind gets another informer, the consumer receives nothing that is older than what it already has.** The former
-//! informer has gone on delivering during the new one's first list. So the feed stops reading it, and reads the new one
-//! once that has caught up with the server.
 
 use super::delivered::Delivered;
 use super::{Cache, Directory, FollowedCore, GroupKind, KindState};
 use crate::base::sync::Arc;
 use crate::informers::handler::{BorrowedDelivery, Deliveries, HandlerOptions, Next};
-use crate::informers::informer::{AnyCache, ChangeListener, ForAdapters, Round};
+use crate::informers::informer::ForAdapters;
 use informer_core::Obj;
 use informer_core::listener::Notification;
 use informer_core::store::Lookup;
@@ -46,23 +42,9 @@ struct KindFeed<T> {
     kind: GroupKind,
     state: KindState,
     reported_state: Option<KindState>,
-    source: Source<T>,
+    handler: Option<Handler<T>>,
+    is_paused: bool,
     delivered: Delivered<T>,
-}
-
-/// Where the notifications of one kind come from.
-enum Source<T> {
-    None,
-    CatchingUp(CatchingUp<T>),
-    Handler(Handler<T>),
-}
-
-/// An informer that may be behind the one that it replaces.
-struct CatchingUp<T> {
-    cache: Cache<T>,
-    /// It is later than the last delivery from the former informer.
-    round: Round,
-    listener: Arc<ChangeListener>,
 }
 
 struct Handler<T> {
@@ -93,19 +75,32 @@ impl<T: Send + Sync + 'static> Feed<T> {
             return Polled::Ended;
         }
         self.follow_directory();
-
-        for _ in 0..self.kinds.len() {
-            if !self.ready.is_empty() {
-                break;
-            }
-            self.kinds[0].take_turn(&self.followed, &mut self.ready);
-            self.kinds.rotate_left(1);
-        }
+        self.take_turns();
         if !self.has_settled && self.is_settled() {
             self.has_settled = true;
             self.ready.push_back(KindEvent::Settled);
         }
         self.ready.pop_front().map_or(Polled::Empty(seen), Polled::Event)
+    }
+
+    /// Gives the kinds their turns until one has an event.
+    fn take_turns(&mut self) {
+        let latest = self.followed.directory.read();
+        // A newer directory may pause a kind. Its publication wakes the consumer.
+        if !self.mirrors(&latest) {
+            return;
+        }
+        for _ in 0..self.kinds.len() {
+            if !self.ready.is_empty() {
+                break;
+            }
+            self.kinds[0].take_turn(&mut self.ready);
+            self.kinds.rotate_left(1);
+        }
+    }
+
+    fn mirrors(&self, directory: &Arc<Directory<T>>) -> bool {
+        self.directory.as_ref().is_some_and(|known| Arc::ptr_eq(known, directory))
     }
 
     fn is_settled(&self) -> bool {
@@ -115,7 +110,7 @@ impl<T: Send + Sync + 'static> Feed<T> {
 
     fn follow_directory(&mut self) {
         let directory = self.followed.directory();
-        if self.directory.as_ref().is_some_and(|known| Arc::ptr_eq(known, &directory)) {
+        if self.mirrors(&directory) {
             return;
         }
         let mut new_kinds: BTreeSet<_> = directory.kinds.keys().collect();
@@ -131,6 +126,7 @@ impl<T: Send + Sync + 'static> Feed<T> {
         for feed in &mut self.kinds {
             let entry = &directory.kinds[&feed.kind];
             feed.state = entry.state;
+            feed.is_paused = entry.is_paused;
             feed.read_from(entry.cache.as_ref(), &self.followed, &mut self.ready);
         }
         self.directory = Some(directory);
@@ -139,19 +135,19 @@ impl<T: Send + Sync + 'static> Feed<T> {
 
 impl<T: Send + Sync + 'static> KindFeed<T> {
     fn new(kind: &GroupKind) -> Self {
-        let delivered = Delivered::new();
         KindFeed {
             kind: kind.clone(),
             state: KindState::Listing,
             reported_state: None,
-            source: Source::None,
-            delivered,
+            handler: None,
+            is_paused: false,
+            delivered: Delivered::new(),
         }
     }
 
-    /// Makes `cache` the source, if that is another one.
+    /// Moves the handler to `cache`, if that is another one.
     fn read_from(&mut self, cache: Option<&Cache<T>>, followed: &FollowedCore<T>, ready: &mut VecDeque<KindEvent<T>>) {
-        if cache.map(Arc::as_ptr) == self.source.cache().map(Arc::as_ptr) {
+        if cache.map(Arc::as_ptr) == self.handler.as_ref().map(|handler| Arc::as_ptr(&handler.cache)) {
             return;
         }
         let Some(cache) = cache else {
@@ -159,29 +155,21 @@ impl<T: Send + Sync + 'static> KindFeed<T> {
             let again = KindFeed { state: self.state, ..KindFeed::new(&self.kind) };
             return std::mem::replace(self, again).end(ready);
         };
-        self.source = match self.source {
-            Source::None => Source::Handler(Handler::new(cache, followed)),
-            Source::CatchingUp(_) | Source::Handler(_) => Source::CatchingUp(CatchingUp::start(cache, followed)),
-        };
+        let options = HandlerOptions { signal: Some(Arc::clone(&followed.signal)), ..HandlerOptions::default() };
+        let (_, deliveries) = cache.channel(options);
+        deliveries.channel().mark_as_pulled();
+        self.handler = Some(Handler { cache: Arc::clone(cache), deliveries, has_initial_state: false });
         self.delivered.begin_again();
     }
 
     fn awaits_initial_state(&self) -> bool {
-        match &self.source {
-            Source::None => false,
-            // An informer that fails may never catch up, and the consumer has to learn of the failure.
-            Source::CatchingUp(_) => self.state == KindState::Synced,
-            Source::Handler(handler) => !handler.has_initial_state,
-        }
+        self.handler.as_ref().is_some_and(|handler| !handler.has_initial_state)
     }
 
-    fn take_turn(&mut self, followed: &FollowedCore<T>, ready: &mut VecDeque<KindEvent<T>>) {
-        if let Source::CatchingUp(catching_up) = &self.source
-            && catching_up.poll()
+    fn take_turn(&mut self, ready: &mut VecDeque<KindEvent<T>>) {
+        if let Some(Handler { cache, deliveries, has_initial_state }) = &mut self.handler
+            && !self.is_paused
         {
-            self.source = Source::Handler(Handler::new(&catching_up.cache, followed));
-        }
-        if let Source::Handler(Handler { cache, deliveries, has_initial_state }) = &mut self.source {
             let mut emit = |notification| ready.push_back(KindEvent::Object(self.kind.clone(), notification));
             for _ in 0..TURN {
                 match deliveries.try_next() {
@@ -206,38 +194,5 @@ impl<T: Send + Sync + 'static> KindFeed<T> {
     fn end(self, ready: &mut VecDeque<KindEvent<T>>) {
         ready.extend(self.delivered.into_deletions().map(|deletion| KindEvent::Object(self.kind.clone(), deletion)));
         ready.push_back(KindEvent::State(self.kind, KindState::Gone));
-    }
-}
-
-impl<T> Source<T> {
-    fn cache(&self) -> Option<&Cache<T>> {
-        match self {
-            Source::None => None,
-            Source::CatchingUp(CatchingUp { cache, .. }) | Source::Handler(Handler { cache, .. }) => Some(cache),
-        }
-    }
-}
-
-impl<T: Send + Sync + 'static> CatchingUp<T> {
-    fn start(cache: &Cache<T>, followed: &FollowedCore<T>) -> Self {
-        let round = Round::now();
-        <dyn AnyCache>::request_catch_up(&*cache.0, round);
-        CatchingUp { cache: Arc::clone(cache), round, listener: ChangeListener::new(Arc::clone(&followed.signal)) }
-    }
-
-    /// True if the informer has caught up. Otherwise the consumer is woken when it has.
-    fn poll(&self) -> bool {
-        let cache: &dyn AnyCache = &*self.cache.0;
-        cache.status().freshness.listen(&self.listener);
-        cache.has_caught_up(self.round)
-    }
-}
-
-impl<T: Send + Sync + 'static> Handler<T> {
-    fn new(cache: &Cache<T>, followed: &FollowedCore<T>) -> Self {
-        let options = HandlerOptions { signal: Some(Arc::clone(&followed.signal)), ..HandlerOptions::default() };
-        let (_, deliveries) = cache.channel(options);
-        deliveries.channel().mark_as_pulled();
-        Handler { cache: Arc::clone(cache), deliveries, has_initial_state: false }
     }
 }

@@ -83,6 +83,9 @@ impl<T: Send + Sync + 'static> Follower<T> {
         let now = factory.clock().now();
         self.advance_slots(factory, now);
         self.publish(&followed, now);
+        for slot in self.slots.values_mut() {
+            slot.begin_catch_up();
+        }
 
         let signs = self.slots.iter().map(|(kind, slot)| slot.signs_of_change(kind)).fold(0, u64::wrapping_add);
         if std::mem::replace(&mut self.signs_of_change, signs) != signs {
@@ -201,6 +204,9 @@ impl<T> Drop for Follower<T> {
 impl<T> PartialEq for Entry<T> {
     fn eq(&self, other: &Self) -> bool {
         let address = |entry: &Self| entry.cache.as_ref().map(Arc::as_ptr);
-        self.state == other.state && self.resource == other.resource && address(self) == address(other)
+        self.state == other.state
+            && self.is_paused == other.is_paused
+            && self.resource == other.resource
+            && address(self) == address(other)
     }
 }

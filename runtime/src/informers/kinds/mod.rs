@@ -31,7 +31,7 @@ pub use stream::KindEventStream;
 use crate::base::error::{Error, Lagging};
 use crate::base::guard;
 use crate::base::sync::atomic::{AtomicBool, Ordering};
-use crate::base::sync::{Arc, Mutex, Signal};
+use crate::base::sync::{Arc, RwLock, Signal};
 use crate::informers::cache::lister::Lister;
 use crate::informers::factory::waits::Wait;
 use crate::informers::factory::{FactoryCore, Leased};
@@ -81,12 +81,15 @@ struct Entry<T> {
     resource: Resource,
     state: KindState,
     cache: Option<Cache<T>>,
+    /// Another informer catches up to replace `cache`, so no feed may take a notification from that.
+    is_paused: bool,
 }
 
 /// What an adapter's `FollowedKinds` and its event streams share. The follower ends when the last of them is dropped.
 pub struct FollowedCore<T> {
-    /// It is replaced as a whole, so a feed recognizes a change by its address.
-    directory: Mutex<Arc<Directory<T>>>,
+    /// It is replaced as a whole, so a feed recognizes a change by its address. A feed holds the lock while it takes
+    /// notifications, so it takes none of a kind once its pause is published.
+    directory: RwLock<Arc<Directory<T>>>,
     /// The factory has stopped. The caches stay readable.
     has_ended: AtomicBool,
     /// Notified for each new directory, and by the handlers of all feeds.
@@ -99,7 +102,7 @@ impl<T: Send + Sync + 'static> FollowedCore<T> {
     fn new(factory: &FactoryCore) -> Self {
         let directory = Directory { kinds: BTreeMap::new(), unsettled: Some(Vec::new()) };
         FollowedCore {
-            directory: Mutex::new(Arc::new(directory)),
+            directory: RwLock::new(Arc::new(directory)),
             has_ended: AtomicBool::new(false),
             signal: Arc::default(),
             factory_changed: Arc::clone(factory.changed()),
@@ -129,11 +132,11 @@ impl<T: Send + Sync + 'static> FollowedCore<T> {
 
 impl<T> FollowedCore<T> {
     fn directory(&self) -> Arc<Directory<T>> {
-        Arc::clone(&self.directory.lock())
+        Arc::clone(&self.directory.read())
     }
 
     fn publish(&self, directory: Directory<T>) {
-        let replaced = std::mem::replace(&mut *self.directory.lock(), Arc::new(directory));
+        let replaced = std::mem::replace(&mut *self.directory.write(), Arc::new(directory));
         // Outside the lock, because this can stop informers.
         drop(replaced);
         self.signal.notify();

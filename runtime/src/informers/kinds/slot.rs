@@ -1,4 +1,4 @@
-//! [`Slot`]: the informers of one kind. The one that has synced stays until its successor has.
+//! [`Slot`]: the informers of one kind. The one that has synced stays until its successor has all that it has delivered.
 //!
 //! ```text
 //!        offered in another version             its turn             synced: it becomes the cache
@@ -6,6 +6,17 @@
 //!                                       ▲                     │ 403, not installed, or an invalid spec
 //!                                       └───── Postponed ◄────┘
 //!                                         offered after the delay
+//! ```
+//!
+//! **When a kind gets another informer, a consumer receives nothing that is older than what it already has.** The cache
+//! goes on delivering during its successor's first list. So the kind's events pause, and the successor then catches up with
+//! the server. If that fails, the events of the cache go on.
+//!
+//! ```text
+//!           synced               the pause is published                caught up: it becomes the cache
+//! Listing ─────────► Pausing ──────────────────────────► CatchingUp ──────────────────────────────────► None
+//!    ▲                                                     │    │ 403, or not installed
+//!    └─────────────────── failing ─────────────────────────┘    └───────────────────────► Postponed
 //! ```
 
 use super::{Cache, Entry, GroupKind, KindState};
@@ -15,7 +26,7 @@ use crate::base::sync::Arc;
 use crate::base::sync::atomic::Ordering;
 use crate::client::api::Discovery;
 use crate::informers::factory::{FactoryCore, Leased};
-use crate::informers::informer::{InformerSpec, Status};
+use crate::informers::informer::{AnyCache, InformerSpec, Round, Status};
 use informer_core::Resource;
 use informer_core::time::{Duration, Time};
 
@@ -35,12 +46,21 @@ pub(super) struct Slot<T> {
 enum Successor<T> {
     None,
     Queued(Box<InformerSpec<T>>),
-    Listing(Cache<T>),
+    Running(Cache<T>, Progress),
     /// A kind without an informer sends no request, and logs nothing.
     Postponed {
         until: Time,
         state: KindState,
     },
+}
+
+/// How far a running successor has come.
+#[derive(Clone, Copy)]
+enum Progress {
+    Listing,
+    Pausing,
+    /// The round is later than the last notification that a feed has taken from the cache.
+    CatchingUp(Round),
 }
 
 impl<T: Send + Sync + 'static> Slot<T> {
@@ -61,7 +81,7 @@ impl<T: Send + Sync + 'static> Slot<T> {
         }
         let is_under_way = match &self.successor {
             Successor::None => false,
-            Successor::Queued(_) | Successor::Listing(_) => true,
+            Successor::Queued(_) | Successor::Running(..) => true,
             Successor::Postponed { until, .. } => now < *until,
         };
         if !is_under_way || self.wanted != *offered {
@@ -88,7 +108,7 @@ impl<T: Send + Sync + 'static> Slot<T> {
             Successor::Queued(spec) => match factory.lease(spec.followed()) {
                 Ok((informer, lease)) => {
                     factory.registry().start_now(&informer.0.status);
-                    self.successor = Successor::Listing(Arc::new(Leased::new(informer, lease)));
+                    self.successor = Successor::Running(Arc::new(Leased::new(informer, lease)), Progress::Listing);
                     return true;
                 }
                 Err(_) if factory.is_stopping() => postponed,
@@ -97,28 +117,47 @@ impl<T: Send + Sync + 'static> Slot<T> {
                     postponed
                 }
             },
-            other @ (Successor::None | Successor::Listing(_) | Successor::Postponed { .. }) => other,
+            other @ (Successor::None | Successor::Running(..) | Successor::Postponed { .. }) => other,
         };
         false
     }
 
-    /// Acts on the result of the first list, if there is one.
+    /// Acts on the result of the successor's first list or catch-up, if there is one.
     pub(super) fn advance(&mut self, now: Time, retry_at: Time) {
-        let Successor::Listing(informer) = &self.successor else { return };
+        let Successor::Running(informer, progress) = &self.successor else { return };
         let status = &informer.0.status;
-        // Read first. An informer that has found its kind missing syncs without a list, so its empty cache proves nothing.
+        // Read first. An informer that has found its kind missing syncs and catches up without a list, so its cache proves
+        // nothing.
         let has_synced = status.lifecycle.has_synced();
+        let can_take_over = match *progress {
+            Progress::Listing | Progress::Pausing => has_synced && self.cache.is_none(),
+            Progress::CatchingUp(round) => <dyn AnyCache>::has_caught_up(&*informer.0, round),
+        };
         let was_missing = status.install_changes.load(Ordering::SeqCst) > 0;
+
         self.successor = if was_missing || status.lifecycle.has_stopped() {
             Successor::Postponed { until: now, state: KindState::Failing }
-        } else if has_synced {
+        } else if can_take_over {
             self.cache = Some(Arc::clone(informer));
             Successor::None
         } else if status.failure_code() == Some(403) {
             Successor::Postponed { until: retry_at, state: KindState::Forbidden }
+        } else if is_failing(status, now) {
+            Successor::Running(Arc::clone(informer), Progress::Listing)
+        } else if has_synced && matches!(progress, Progress::Listing) {
+            Successor::Running(Arc::clone(informer), Progress::Pausing)
         } else {
             return;
         };
+    }
+
+    /// Asks a successor that has synced to catch up. Call it after the slot's [`entry`](Self::entry) is published.
+    pub(super) fn begin_catch_up(&mut self) {
+        if let Successor::Running(informer, progress @ Progress::Pausing) = &mut self.successor {
+            let round = Round::now();
+            <dyn AnyCache>::request_catch_up(&*informer.0, round);
+            *progress = Progress::CatchingUp(round);
+        }
     }
 
     /// True while its first list counts against the limit.
@@ -126,7 +165,7 @@ impl<T: Send + Sync + 'static> Slot<T> {
     /// A 500 is a fault of this kind, such as a conversion webhook that is down, and the others need not wait for it. After
     /// a 429 or a refused connection they do, or all would list at once when the server recovers.
     pub(super) fn is_listing(&self, now: Time) -> bool {
-        let Successor::Listing(informer) = &self.successor else { return false };
+        let Successor::Running(informer, _) = &self.successor else { return false };
         let status = &informer.0.status;
         status.failure_code() != Some(500) && !is_failing(status, now)
     }
@@ -138,17 +177,18 @@ impl<T: Send + Sync + 'static> Slot<T> {
             (Some(cache), _) if !cache.is_installed() || is_failing(&cache.0.status, now) => KindState::Failing,
             (Some(_), _) => KindState::Synced,
             (None, Successor::Postponed { state, .. }) => *state,
-            (None, Successor::Listing(informer)) if is_failing(&informer.0.status, now) => KindState::Failing,
-            (None, Successor::None | Successor::Queued(_) | Successor::Listing(_)) => {
+            (None, Successor::Running(informer, _)) if is_failing(&informer.0.status, now) => KindState::Failing,
+            (None, Successor::None | Successor::Queued(_) | Successor::Running(..)) => {
                 earlier.unwrap_or(KindState::Listing)
             }
         };
         let resource = self.cache.as_ref().map_or(&self.wanted, |cache| cache.resource());
-        Entry { resource: resource.clone(), state, cache: self.cache.clone() }
+        let is_paused = matches!(self.successor, Successor::Running(_, Progress::Pausing | Progress::CatchingUp(_)));
+        Entry { resource: resource.clone(), state, cache: self.cache.clone(), is_paused }
     }
 
     pub(super) fn lagging(&self) -> Option<Lagging> {
-        if let Successor::Listing(informer) = &self.successor { informer.0.status.lagging() } else { None }
+        if let Successor::Running(informer, _) = &self.successor { informer.0.status.lagging() } else { None }
     }
 
     /// A number that changes when the kind gives a sign that discovery has changed.

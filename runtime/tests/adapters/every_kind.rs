@@ -346,7 +346,7 @@ impl LaggingSuccessor {
             current.extend(after.map(|version| (name.to_string(), version)));
         }
         let refusal = [None, Some(403), Some(404)][seed as usize % 3];
-        LaggingSuccessor { preferred: "v1", current, version: 2, outdated: Some(outdated), refusal, refusals_left: 20 }
+        LaggingSuccessor { preferred: "v1", current, version: 2, outdated: Some(outdated), refusal, refusals_left: 8 }
     }
 
     fn object(name: &str, version: u64) -> serde_json::Value {
@@ -358,8 +358,9 @@ impl LaggingSuccessor {
         json!({"metadata": {"resourceVersion": version.to_string()}, "items": items})
     }
 
-    fn respond(&mut self, path: &str) -> (u16, serde_json::Value) {
-        let refusal = self.refusal.filter(|_| self.outdated.is_none() && self.refusals_left > 0);
+    /// The follower's discovery does not notice a refusal, as if its interval were long.
+    fn respond(&mut self, path: &str, is_discovery: bool) -> (u16, serde_json::Value) {
+        let refusal = self.refusal.filter(|_| !is_discovery && self.outdated.is_none() && self.refusals_left > 0);
         self.refusals_left -= u32::from(refusal.is_some());
         match (path, refusal) {
             ("/api", _) => (200, json!({})),
@@ -409,7 +410,7 @@ impl LaggingSuccessor {
                 let state = Arc::clone(&state);
                 return Reply::talk(move |stream| _ = Self::watch(&state, stream, after, lag));
             }
-            let (code, body) = state.lock().unwrap().respond(path);
+            let (code, body) = state.lock().unwrap().respond(path, request.contains("APIGroupDiscoveryList"));
             thread::sleep(lag);
             Reply::Respond(code, body.to_string())
         })

@@ -1,10 +1,12 @@
 //! A manager stays up through outages and broken kinds, and is ready only if it can work.
 
 use super::super::adapter::caching::ListStrategy;
+use super::super::adapter::monitoring::{ElectionEvent, Observed};
 use super::super::adapter::{ManagerError, StopReason};
 use super::tasks::{elected, spawn_run};
 use super::*;
 use informer_runtime::operators::leader::LEASES;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, mpsc};
 
 const RETRY: Duration = Duration::from_millis(50);
@@ -70,7 +72,17 @@ fn outage_ends_the_term_and_the_next_one_runs_every_key_on_fresh_caches() {
         with_cluster(|cluster| {
             cluster.site("a", "10.0.0.1");
             cluster.site("b", "10.0.0.1");
-            let mut manager = cluster.observed_manager(options(sharded));
+            let held_leases = Arc::new(AtomicUsize::new(0));
+            let counter = Arc::clone(&held_leases);
+            let observer = FactoryOptions::observed(Arc::new(move |observed| {
+                if let Observed::Election { event: ElectionEvent::StartedLeading, .. } = observed {
+                    counter.fetch_add(1, Ordering::SeqCst);
+                } else if let Observed::Election { event: ElectionEvent::StoppedLeading(_), .. } = observed {
+                    counter.fetch_sub(1, Ordering::SeqCst);
+                }
+            }));
+            let options = options(sharded).factory(observer).handle_signals(false);
+            let mut manager = Manager::new(cluster.factory.client().clone(), options).unwrap();
             let spec = InformerSpec::<ConfigMap>::new().strategy(ListStrategy::Paged);
             let maps = manager.factory().informer_with(spec).lister();
             let log = Log::default();
@@ -90,10 +102,11 @@ fn outage_ends_the_term_and_the_next_one_runs_every_key_on_fresh_caches() {
             let (handle, run) = spawn_run(manager);
             until(|| count(&log, "a 0") > 0 && count(&log, "b 0") > 0 && handle.is_ready());
 
-            let losses = cluster.reported("no longer held");
             cluster.hold_watches::<ConfigMap>();
             cluster.inject(Fault::fail(503).resource("leases").always());
-            until(|| cluster.reported("no longer held") >= losses + if sharded { 2 } else { 1 });
+            // A slow machine may have lost a Lease already, and may be acquiring it again.
+            std::thread::sleep(RENEW_DEADLINE);
+            until(|| held_leases.load(Ordering::SeqCst) == 0);
             assert!(handle.is_ready() && handle.is_healthy());
             cluster.child("a", "");
             let before = log.len();

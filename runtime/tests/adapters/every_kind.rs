@@ -377,11 +377,15 @@ impl LaggingSuccessor {
             _ if let Some(outdated) = self.outdated.take() => (200, Self::list(1, &outdated)),
             _ => {
                 let list = Self::list(self.version, &self.current);
-                self.version += 1;
-                self.current.insert(format!("new{}", self.version), self.version);
+                self.create();
                 (200, list)
             }
         }
+    }
+
+    fn create(&mut self) {
+        self.version += 1;
+        self.current.insert(format!("new{}", self.version), self.version);
     }
 
     /// Sends the objects that lists have missed, until the client closes.
@@ -448,6 +452,32 @@ fn change_of_the_version_delivers_nothing_older_than_the_consumer_has() {
             assert_eq!(copy.deleted_uids, BTreeSet::new(), "seed {seed}");
             assert!(copy.history.iter().all(|it| stored().contains(it)), "seed {seed}: {:?}", copy.history);
         }
+    });
+}
+
+#[test]
+fn old_version_delivers_again_while_the_catch_up_of_the_new_one_fails() {
+    on_runtime(|| {
+        let state = LaggingSuccessor { refusal: Some(429), refusals_left: u32::MAX, ..LaggingSuccessor::generate(0) };
+        let state = Arc::new(Mutex::new(state));
+        let server = LaggingSuccessor::serve(Arc::clone(&state));
+        let factory = scripted_factory(&server);
+        let all = follow(&factory, |_| true);
+        let (copy, consumer) = consume(&all);
+        factory.start();
+        eventually("the stream has settled", || !copy.lock().unwrap().settled.is_empty());
+
+        state.lock().unwrap().preferred = "v2";
+        eventually("the catch-up is refused", || state.lock().unwrap().refusals_left < u32::MAX);
+        state.lock().unwrap().create();
+        eventually("the new object arrives", || copy.lock().unwrap().objects.values().any(|(uid, _)| uid == "new3"));
+        assert_eq!(all.kinds()[0].resource.version, "v1");
+
+        state.lock().unwrap().refusal = None;
+        eventually("v2 is followed", || all.kinds()[0].resource.version == "v2");
+        block_on(factory.stop(LONG)).unwrap();
+        consumer.join().unwrap();
+        assert_eq!(copy.lock().unwrap().deleted_uids, BTreeSet::new());
     });
 }
 

@@ -1,7 +1,7 @@
-//! [`Slot`]: the informers of one kind. The one that has synced stays until its successor has all that it has delivered.
+//! [`Slot`]: the informers of one kind. The one that has synced stays until its successor has caught up.
 //!
 //! ```text
-//!        offered in another version             its turn             synced: it becomes the cache
+//!        offered in another version             its turn             synced, and there is no cache
 //! None ─────────────────────────────► Queued ────────────► Listing ───────────────────────────────► None
 //!                                       ▲                     │ 403, not installed, or an invalid spec
 //!                                       └───── Postponed ◄────┘
@@ -160,7 +160,7 @@ impl<T: Send + Sync + 'static> Slot<T> {
         }
     }
 
-    /// True while its first list counts against the limit.
+    /// True while its successor's first list or catch-up counts against the limit.
     ///
     /// A 500 is a fault of this kind, such as a conversion webhook that is down, and the others need not wait for it. After
     /// a 429 or a refused connection they do, or all would list at once when the server recovers.

@@ -62,8 +62,7 @@ fn sync_timeout_counts_only_the_time_without_progress() {
     std::thread::scope(|scope| {
         for seed in test_support::seeds(4) {
             let mut rng = Rng::new(seed);
-            // Repeated pages are no progress, so they must fit well within the timeout, also on a slow machine.
-            let failures = Vec::from_iter((0..seed % 3).map(|_| 2 + rng.below(6)));
+            let failures = Vec::from_iter((0..seed % 3).map(|_| 2 + rng.below(25)));
             scope.spawn(move || {
                 let server = slow_server(move |count| failures.get(count as usize).copied());
                 assert_eq!(start(&server).unwrap(), PAGES as usize, "seed {seed}");
